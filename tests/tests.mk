@@ -44,19 +44,23 @@ $(BUILD)/sanitizer.o: tests/sanitizer/options.c $(flags)
 
 # --- Run ----------------------------------------------------------------------------------------------
 
-# `make check TESTS='tests/lock.bats tests/unit/test_url.c'` runs only these files. HEAVY=1 adds the heavy suites.
+# `make check TESTS='tests/lock/lock.bats tests/unit/test_url.c'` runs only these files. HEAVY=1 adds the heavy suites.
+topic_suites := $(filter-out tests/heavy/% tests/package/% tests/release/%,$(sort $(wildcard tests/*/*.bats)))
+named = $(foreach name,$(1),$(filter %/$(name).bats,$(topic_suites)))
 quick := queue watchdog options faults-acquire lock faults-release faults-lost signals child exit-status
 
 # These suites do not test the program, so sanitizers, the static program and another server would not change their
 # results.
-source_only := chaos deps docs embed-lua install layers plots tools-selftest
+source_only := tests/source/%
 # The longest suites start first; otherwise the other jobs would wait for them at the end.
-longest := $(wildcard $(patsubst %,tests/%.bats,sentinel quorum-hold faults-hold quorum once queue-outages attach waiting \
-	server-errors queue watchdog tls security signals))
+longest := $(call named,sentinel quorum-hold faults-hold quorum once queue-outages attach waiting \
+	server-errors queue watchdog tls security signals)
 longest_heavy := $(patsubst %,tests/heavy/%.bats,cluster ticks cron hiredis1 inject valgrind)
 heavy := $(wildcard $(longest_heavy)) $(filter-out $(longest_heavy),$(sort $(wildcard tests/heavy/*.bats)))
-TESTS ?= $(if $(HEAVY),$(heavy)) $(filter-out $(if $(SANITIZE)$(COVERAGE)$(static)$(REDIS_SERVER),$(source_only:%=tests/%.bats)),\
-	$(longest) $(filter-out $(longest),$(sort $(wildcard tests/*.bats)))) $(unit_sources)
+TESTS ?= $(if $(HEAVY),$(heavy)) $(filter-out $(if $(SANITIZE)$(COVERAGE)$(static)$(REDIS_SERVER),$(source_only)),\
+	$(longest) $(filter-out $(longest),$(topic_suites))) $(unit_sources)
+# A suite may be named without its folder, as tests/NAME.bats.
+selected = $(foreach file,$(TESTS),$(or $(call named,$(file:tests/%.bats=%)),$(file)))
 
 # Suites spend most of their time waiting, so there are more jobs than cores.
 JOBS ?= $(if $(SANITIZE),3,6)
@@ -71,7 +75,7 @@ check:
 
 check-quick:
 	@tools/deps check
-	@$(run_tests) JOBS=10 TESTS='$(quick:%=tests/%.bats) $(unit_sources)'
+	@$(run_tests) JOBS=10 TESTS='$(call named,$(quick)) $(unit_sources)'
 
 check-heavy: ## run the tests in tests/heavy, which need PostgreSQL, etcd, tmux and more
 	@tools/deps heavy
@@ -109,7 +113,7 @@ run-tests: export REDISLOCK_TOOLS := $(abspath $(BUILD))/tools
 # Some tests call make, which must not use the job server of this one.
 run-tests: tests
 	$(if $(findings),@rm -f '$(findings)'/*)
-	$(quiet)unset MAKEFLAGS; prove --timer -j$(JOBS) --exec tests/tools/run-test $(TESTS:tests/unit/%.c=$(BUILD)/unit/%) </dev/null$(if \
+	$(quiet)unset MAKEFLAGS; prove --timer -j$(JOBS) --exec tests/tools/run-test $(selected:tests/unit/%.c=$(BUILD)/unit/%) </dev/null$(if \
 		$(findings),; status=$$?; ! tests/tools/findings '$(findings)'/* >&2 || \
 		{ echo 'the sanitizers found something' >&2; exit 1; }; exit $$status)
 

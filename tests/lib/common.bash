@@ -1,4 +1,4 @@
-# Every suite loads this file first:  load lib/common
+# Every suite loads this file first:  load ../lib/common
 #
 # It defines `setup` and `teardown`. A suite with its own versions calls common_setup and common_teardown in
 # them. The same applies to `setup_file` and `teardown_file`.

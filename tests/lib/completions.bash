@@ -1,5 +1,5 @@
 # The options that --help lists, and what the completions of a shell offer for them. Loaded after
-# common.bash:  load lib/completions
+# common.bash:  load ../lib/completions
 
 # Part of setup_file: a command, a configuration file and a password file that the shells can complete.
 completion_setup_file() {

@@ -1,4 +1,4 @@
-# Jobs that run until the test ends them with an exit status. Loaded after common.bash:  load lib/gate
+# Jobs that run until the test ends them with an exit status. Loaded after common.bash:  load ../lib/gate
 
 # gated VAR [OPTION]... NAME: starts a run like `spawn`. Its job adds VAR to $ROOM/started, and waits for `finish VAR`.
 # The events are in $ROOM/VAR.events.

@@ -1,6 +1,6 @@
 # Hosts that each run a cron daemon. They are namespaces of this machine, with their own name, processes and crontab.
 # The tests set all clocks, so they need not wait for the next minute. Loaded after common.bash and page.bash:
-# load lib/hosts
+# load ../lib/hosts
 
 declare -gA AHEAD=() # the names of the hosts, and how many seconds their clocks are ahead
 CLOCK_SHIFT=0        # the difference between the clock of Redis and the real one, in seconds

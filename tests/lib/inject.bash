@@ -1,5 +1,5 @@
 # Injects failures of system calls. strace first records which calls a run makes. Then redislock runs once for each
-# call, and that call fails. Loaded after common.bash:  load lib/inject
+# call, and that call fails. Loaded after common.bash:  load ../lib/inject
 #
 # A scenario is a function that runs redislock once in the directory $CASE with the lock $NAME. It puts
 # "${STRACE[@]}" before the command, or calls `strace_to` for a running process. It sets status and writes stderr to

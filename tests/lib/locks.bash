@@ -1,4 +1,4 @@
-# Locks in Redis, and jobs that hold one. Loaded after common.bash:  load lib/locks
+# Locks in Redis, and jobs that hold one. Loaded after common.bash:  load ../lib/locks
 
 # lock_key NAME [PREFIX], state_key NAME [PREFIX]: print the keys of a lock whose name needs no encoding.
 lock_key() {

@@ -1,4 +1,4 @@
-# A control group with little memory, for the kernel's OOM killer. Loaded after common.bash:  load lib/memory
+# A control group with little memory, for the kernel's OOM killer. Loaded after common.bash:  load ../lib/memory
 
 # memory_start KB: creates a group that may use KB of memory and no swap, and sets MEMORY to its directory. Skips
 # the test if this is impossible. memory_end removes the group; its processes must have ended.

@@ -1,5 +1,5 @@
 # A network namespace in which packets can be dropped without RST or ICMP. Loaded after common.bash:
-# load lib/namespace
+# load ../lib/namespace
 
 # namespace_start: from now on, redis-server, redis-cli and redislock run in a new namespace. NAMESPACE is the PID
 # of a process in it. Skips the test if this is not allowed.

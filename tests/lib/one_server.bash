@@ -1,5 +1,5 @@
 # For suites whose tests share one server. Each test starts with an empty one. Loaded after common.bash, whose
-# setup_file and setup it replaces:  load lib/one_server
+# setup_file and setup it replaces:  load ../lib/one_server
 #
 # A suite with its own setup calls one_server_setup first.
 

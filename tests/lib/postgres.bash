@@ -1,4 +1,4 @@
-# A PostgreSQL server on a Unix socket. Loaded after common.bash:  load lib/postgres
+# A PostgreSQL server on a Unix socket. Loaded after common.bash:  load ../lib/postgres
 #
 # A suite calls postgres_start in setup_file and postgres_stop in teardown_file; a test calls
 # postgres_database, after which psql needs no arguments.

@@ -1,4 +1,4 @@
-# The queue of a lock, its waiters and their jobs. Loaded after common.bash and locks.bash:  load lib/queue
+# The queue of a lock, its waiters and their jobs. Loaded after common.bash and locks.bash:  load ../lib/queue
 
 GRANT_MS=3000 # how long a waiter may take to claim the lock when it is its turn
 export GRANT_MS

@@ -1,4 +1,4 @@
-# The record of a lock, as an administrator sees it. Loaded after locks.bash:  load lib/record
+# The record of a lock, as an administrator sees it. Loaded after locks.bash:  load ../lib/record
 
 # assert_json FILTER EXPECTED: asserts what the jq FILTER selects from --status --json of `job`.
 assert_json() {

@@ -1,5 +1,5 @@
 # The programs of the releases in tests/releases, and servers that they share with the program under test. Loaded after
-# common.bash and servers.bash:  load lib/releases
+# common.bash and servers.bash:  load ../lib/releases
 
 # Builds the releases. Starts the server "main", and three more for $URLS.
 releases_setup_file() {

@@ -1,5 +1,5 @@
 # Scripts that use --attach, and the background processes that hold their locks. Loaded after common.bash and
-# locks.bash:  load lib/scripts
+# locks.bash:  load ../lib/scripts
 
 # The installed shells. Each is one string, which `spawn` gets unquoted:  spawn one $shell "$ROOM/script"
 # With REDISLOCK_STRICT=1, all of them must be installed.

@@ -1,5 +1,5 @@
 # Servers with TLS, replicas, Sentinels, clusters, and several independent servers. Loaded after common.bash:
-# load lib/servers
+# load ../lib/servers
 
 # free_port VAR: sets VAR to a free port on 127.0.0.1, below the ephemeral ports.
 free_port() {

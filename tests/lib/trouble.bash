@@ -1,4 +1,4 @@
-# Servers that return errors or invalid replies, or stop replying. Loaded after common.bash:  load lib/trouble
+# Servers that return errors or invalid replies, or stop replying. Loaded after common.bash:  load ../lib/trouble
 
 # refuse STATUS REASON ITEM: adds a case for `refused`. If the talker replies with ITEM, redislock must exit with
 # STATUS and print REASON (an extended regular expression).

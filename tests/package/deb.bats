@@ -160,7 +160,7 @@ content() {
 
 # SUITES contains the names of the suites to run, or `all`, which takes as long as `make check`.
 @test "the package's own tests pass with the package" {
-    local suites=${SUITES-tests/lock.bats} packages
+    local suites=${SUITES-tests/lock/lock.bats} packages
     [[ $suites != all ]] || suites=
     the_deb
     cp "$DEB" "$ROOM/redislock.deb"

@@ -69,7 +69,7 @@ assert_system_clean() {
 
 @test "for root, make demo and make check install what they need" {
     run -0 as_root 'cp -r "/home/user/my source" /root/source && cd /root/source &&
-        make demo && make check TESTS=tests/exit-status.bats'
+        make demo && make check TESTS=tests/cli/exit-status.bats'
     assert_line_output '^deps: installing.* redis-server'
     assert_line_output '^The demo is complete'
     assert_line_output '^Result: PASS'
@@ -77,7 +77,7 @@ assert_system_clean() {
 }
 
 @test "for a user with sudo, make check installs what it needs, but make and make install do not" {
-    local tests=TESTS=tests/exit-status.bats
+    local tests=TESTS=tests/cli/exit-status.bats
     [[ ${SUITES-} != all ]] || tests=''
     allow_sudo NOPASSWD
     run -2 as_user 'cd "my source" && { make || make install PREFIX=~/.local; }'

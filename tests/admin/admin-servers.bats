@@ -1,0 +1,100 @@
+#!/usr/bin/env bats
+# History and pause with a quorum, Sentinel, Cluster, and the ACL of version 0.1.0.
+
+load ../lib/common
+load ../lib/locks
+load ../lib/servers
+load ../lib/record
+
+# Runs, pauses and resumes `job` on $URL.
+assert_history_and_pause() {
+    runs_with 3
+    lock --once 1h job -- true
+    lock --pause 1h job
+    lock --unlock job
+    run -75 lock job -- true
+    assert_line_output 'paused by'
+    run -75 lock --status job
+    assert_table 0,3
+    assert_field hosts "$HOSTNAME .*"
+    run -0 lock --list
+    assert_line_output '^job .*paused by'
+    run -0 lock --list job
+    assert_line_output '^job .*paused by'
+    spawn waiter lock -v -w inf job -- true
+    wait_for_line "$ROOM/waiter.err" 'waiting.*paused by'
+    lock --resume job
+    reap waiter
+    assert_status 0
+}
+
+@test "history and pause work with the ACL of 0.1.0" {
+    redis_start
+    assert_equal "$(rcli acl setuser cron on '>sesame' '~lock:*' '&lock:*' \
+        +{eval,evalsha,get,set,del,exists,type,pexpire,pttl,hget,hmget,hset,hincrby,time,select,zadd,zrem,zrange} \
+        +{zcard,zrank,zscore,zrangebyscore,zremrangebyscore,hgetall,scan,'cluster|slots',multi,exec,subscribe} \
+        +{unsubscribe,publish,pubsub,asking,wait})" OK
+    (umask 077 && echo sesame >"$ROOM/password")
+    REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=$ROOM/password assert_history_and_pause
+}
+
+@test "history and pause work with Sentinel" {
+    redis_start main --tcp
+    DOWN_AFTER=30000 sentinel_start watch "$(redis_port main)" 1
+    URL=redis+sentinel://127.0.0.1:$(redis_port watch)/mymaster assert_history_and_pause
+}
+
+@test "history and pause work with a cluster" {
+    NODE_TIMEOUT=10000 cluster_start 0
+    URL=redis+cluster://127.0.0.1:$(redis_port "$(another_master "$(owner_of lock:job)")") assert_history_and_pause
+}
+
+@test "history and pause work with a quorum" {
+    servers_start 3
+    URL=$URLS assert_history_and_pause
+}
+
+@test "--status combines the records of a quorum in which no server has all runs" {
+    servers_start 3
+    URL=$URLS
+    URL=${URLS/$(redis_sock s1)/$ROOM/none} runs_with 1
+    URL=${URLS/$(redis_sock s2)/$ROOM/none} runs_with 2
+    URL=${URLS/$(redis_sock s3)/$ROOM/none} runs_with 3
+    run -0 lock --status job
+    assert_table 3,2,1
+    assert_field runs '3 ended, .*'
+    assert_field failures 3
+    run -0 lock --status -v job
+    assert_table 3,2,3,1,2,1
+    hold one job
+    rcli_at s1 del lock:job
+    run -75 lock --status job
+    refute_line_in "$output" 'no report'
+    assert_between "$(wc -l <<<"$output")" 10 24
+    let_go one
+}
+
+@test "--pause and --resume need a majority, and report the servers that they have missed" {
+    servers_start 3
+    URL=$URLS
+    redis_kill9 s2
+    run -0 --separate-stderr lock --connect-timeout 1s --pause 1h job
+    assert_line_stderr 'pause has reached only 2 of 3 servers; repeat'
+    redis_restart s2
+    run -75 lock job -- true
+    redis_kill9 s2
+    redis_kill9 s3
+    run -69 --separate-stderr lock --connect-timeout 1s --resume job
+    assert_line_stderr 'only 1 of 3 servers, which is not a majority'
+}
+
+@test "--status waits for all servers of a quorum at the same time" {
+    servers_start 3
+    redis_freeze s1
+    redis_use s3
+    URL=$URLS spawn reader lock --connect-timeout 5m --status job
+    wait_until 10000 calls_reach hgetall 1
+    redis_thaw s1
+    reap reader
+    assert_status 0
+}

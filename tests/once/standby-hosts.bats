@@ -1,0 +1,69 @@
+#!/usr/bin/env bats
+# The hosts that have asked for a job with --once, and those that have stopped asking.
+
+load ../lib/common
+load ../lib/one_server
+load ../lib/locks
+load ../lib/record
+
+# from HOST [OPTION]...: runs `job` on a host with this name.
+from() {
+    local unshare=(unshare --uts)
+    [[ $EUID == 0 ]] || unshare+=(--map-root-user)
+    "${unshare[@]}" true || skip 'needs a namespace for the host name'
+    "${unshare[@]}" sh -c 'hostname "$0" && exec "$@"' "$1" "$REDISLOCK_BIN" -u "unix://$SOCK" "${@:2}" job -- true
+}
+
+# hours_pass NUMBER: makes all times in the record older.
+hours_pass() {
+    rcli eval 'local fields = redis.call("HGETALL", KEYS[1])
+        for i = 1, #fields, 2 do
+            redis.call("HSET", KEYS[1], fields[i], (string.gsub(fields[i + 1], "%w+", function(word)
+                return #word == 13 and tonumber(word) and string.format("%.0f", word - ARGV[1] * 3600000)
+            end)))
+        end' 1 "$(state_key job)" "$1"
+}
+
+@test "each host that asks with --once is listed once, even if the job is done" {
+    from web-1 --once 6h
+    from web-2 --once 6h
+    hours_pass 1
+    from web-1 --once 6h
+    from by-hand
+    assert_json '.hosts | map(.host)' '["web-1","web-2"]'
+    assert_json '.hosts[0].time == .once.request.time' true
+    run lock --status job
+    assert_field hosts 'web-1 \(last asked [0-9]+m?s ago\), web-2 \(1h00m ago\)'
+}
+
+@test "a standby is absent after it has missed a scheduled time, until it asks again" {
+    from web-1 --once 6h
+    from web-2 --once 6h
+    hours_pass 24
+    from web-1 --once 6h
+    refute_line_in "$(lock --status job)" absent # its cron may only be late
+    hours_pass 7
+    run lock --status job
+    assert_field hosts 'web-1 \(last asked 7h00m ago\)'
+    assert_field 'absent hosts' 'web-2 \(last asked 1d07h ago\)'
+    hours_pass 17
+    from web-1 --once 6h
+    run lock --status job
+    assert_field 'absent hosts' 'web-2 \(last asked 2d00h ago\)'
+    from web-2 --once 6h
+    refute_line_in "$(lock --status job)" absent
+}
+
+@test "the last twenty hosts are kept, and --status still fits on one screen" {
+    local number
+    for number in {1..22}; do
+        from "web-$number" --once 6h
+        hours_pass 1
+    done
+    assert_json '.hosts | map(.host) == [range(22; 2; -1) | "web-\(.)"]' true
+    run lock --status job
+    assert_between "$(wc -l <<<"$output")" 10 23
+    assert_between "$(wc -L <<<"$output")" 40 80
+    assert_line_output 'and [0-9]+ more$'
+    assert_equal "$(lock --status -v job | grep -oE 'web-[0-9]+ \(' | wc -l)" 20
+}

@@ -1,0 +1,135 @@
+#!/usr/bin/env bats
+# `make install` and `make uninstall`. They do not compile anything here; heavy/dist.bats tests other values of PREFIX,
+# which are compiled into the program.
+
+bats_require_minimum_version 1.5.0
+
+setup() {
+    ROOT=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+    AT=$BATS_TEST_TMPDIR/root
+    # `make check` passes its variables on in MAKEFLAGS, so that nothing is compiled again.
+    if [ -n "${REDISLOCK_BIN:-}" ]; then
+        BUILD=${REDISLOCK_BIN%/redislock}
+    else
+        BUILD=build
+    fi
+}
+
+run_make() {
+    make --no-print-directory -C "$ROOT" "$@" DESTDIR="$AT" BUILD="${BUILD#"$ROOT"/}" </dev/null
+}
+
+# Runs make with a pkg-config that does not find OpenSSL.
+without_openssl() {
+    printf '%s\n' '#!/bin/sh' 'case "$*" in *openssl*) exit 1 ;; *) exec pkg-config "$@" ;; esac' \
+        >"$BATS_TEST_TMPDIR/pkg-config"
+    chmod +x "$BATS_TEST_TMPDIR/pkg-config"
+    run_make PKG_CONFIG="$BATS_TEST_TMPDIR/pkg-config" "$@"
+}
+
+files() {
+    (cd "$AT" && find . -type f | LC_ALL=C sort)
+}
+
+@test "make install puts every file into its standard directory" {
+    run_make install
+    [ "$(files)" = "./usr/local/bin/redislock
+./usr/local/lib/redislock/redislock-tls.so
+./usr/local/share/bash-completion/completions/redislock
+./usr/local/share/fish/vendor_completions.d/redislock.fish
+./usr/local/share/man/man1/redislock.1
+./usr/local/share/man/man5/redislock.conf.5
+./usr/local/share/man/man7/redislock-protocol.7
+./usr/local/share/man/man7/redislock-recipes.7
+./usr/local/share/man/man8/redislock-admin.8
+./usr/local/share/zsh/site-functions/_redislock" ]
+    cd "$AT/usr/local"
+    [ "$(stat -c %a bin/redislock share/man/man1/redislock.1)" = $'755\n644' ]
+    [ "$(bin/redislock --version)" = "redislock $(cat "$ROOT/VERSION")" ]
+}
+
+# MODULEDIR is missing because it is compiled into the program; see heavy/dist.bats.
+directories=(BINDIR=/b MANDIR=/m BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
+
+@test "the directories can be changed for install and uninstall" {
+    run_make install "${directories[@]}"
+    [ "$(files)" = "./b/redislock
+./c/bash/redislock
+./c/fish/redislock.fish
+./c/zsh/_redislock
+./m/man1/redislock.1
+./m/man5/redislock.conf.5
+./m/man7/redislock-protocol.7
+./m/man7/redislock-recipes.7
+./m/man8/redislock-admin.8
+./usr/local/lib/redislock/redislock-tls.so" ]
+    run_make uninstall "${directories[@]}"
+    [ "$(files)" = "" ]
+}
+
+@test "DESTDIR may contain blanks and quotes" {
+    AT="$BATS_TEST_TMPDIR/a \"place\" of its own"
+    run_make install
+    [ "$(files | wc -l)" -eq 10 ]
+    [ "$(ls "$BATS_TEST_TMPDIR")" = "${AT##*/}" ]
+    run_make uninstall
+    [ "$(files)" = "" ]
+}
+
+@test "a ~ at the start of a directory is the home directory, also if the shell has not expanded it" {
+    local home="$BATS_TEST_TMPDIR/my home" places=('PREFIX=~/.local' 'MANDIR=~/a ~b' MODULEDIR=/usr/local/lib/redislock)
+    HOME=$home run_make install "${places[@]}"
+    [ -x "$AT$home/.local/bin/redislock" ]
+    [ -f "$AT$home/a ~b/man1/redislock.1" ]
+    HOME=$home run_make uninstall "${places[@]}"
+    [ "$(files)" = "" ]
+    run_make install 'BINDIR=~root/bin'
+    [ -x "$AT$(echo ~root)/bin/redislock" ]
+    run -2 run_make install 'PREFIX=~no-such-user/.local'
+    [[ $output == *'PREFIX: there is no home directory ~no-such-user'* ]]
+}
+
+@test "make install TLS=0 omits the TLS module without a message" {
+    run -0 --separate-stderr run_make install TLS=0
+    [ "$stderr" = "" ]
+    [ ! -e "$AT/usr/local/lib" ]
+    "$AT/usr/local/bin/redislock" --version
+}
+
+@test "without OpenSSL's headers, make install omits the TLS module and reports it" {
+    run -0 --separate-stderr without_openssl install
+    [[ $stderr == *"rediss:// will not work, because the headers of OpenSSL are missing"* ]]
+    [ ! -e "$AT/usr/local/lib" ]
+    "$AT/usr/local/bin/redislock" --version
+}
+
+@test "TLS=1 requires OpenSSL's headers, and TLS=0 does not report that they are missing" {
+    run -2 --separate-stderr without_openssl install TLS=1
+    [[ $stderr == *"the headers of OpenSSL are missing"* ]]
+    [ ! -e "$AT" ]
+    run -0 --separate-stderr without_openssl install TLS=0
+    [ "$stderr" = "" ]
+}
+
+@test "make install does not build the program again, even if it was built with other flags" {
+    local build=$BATS_TEST_TMPDIR/build
+    make_alone() {
+        env -u MAKEFLAGS make --no-print-directory -C "$ROOT" BUILD="$build" TLS=0 "$@" </dev/null
+    }
+    make_alone CFLAGS=-O0 LDFLAGS=-Wl,--build-id=0x12345678
+    run -0 make_alone install DESTDIR="$AT"
+    [[ $output != *"  cc "* && $output != *"  link "* ]]
+    cmp "$build/redislock" "$AT/usr/local/bin/redislock"
+    # The program contains the module's directory. Only the file with this path is compiled again, with the same flags.
+    run -0 make_alone install PREFIX=/opt DESTDIR="$AT"
+    [ "$(grep -c '^  cc ' <<<"$output")" -eq 1 ]
+    readelf -n "$AT/opt/bin/redislock" | grep -q 'Build ID: 12345678'
+}
+
+@test "make uninstall removes the files of make install, and no others" {
+    run_make install
+    touch "$AT/usr/local/bin/other"
+    run_make uninstall
+    [ "$(files)" = ./usr/local/bin/other ]
+    [ ! -e "$AT/usr/local/lib/redislock" ]
+}
