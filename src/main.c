@@ -7,6 +7,7 @@
 #include "base/descriptor.h"
 #include "base/log.h"
 #include "cli/config.h"
+#include "cli/help.h"
 #include "command/command.h"
 
 static int run_mode(const struct config *config)
@@ -20,11 +21,11 @@ static int run_mode(const struct config *config)
         [MODE_PAUSE] = command_pause,     [MODE_RESUME] = command_resume,
     };
     if (config->mode == MODE_HELP)
-        return (int)options_print_help();
+        return (int)help_print();
     if (config->mode == MODE_SHORT_HELP)
-        return (int)options_print_short_help();
+        return (int)help_print_short();
     if (config->mode == MODE_VERSION)
-        return (int)options_print_version();
+        return (int)help_print_version();
     return commands[config->mode](config);
 }
 

@@ -1,7 +1,6 @@
 /*
- * The options: the table that declares them, the struct that contains their values, the syntax of
- * the command line, and
- * --help.
+ * The options: the table that declares them, the struct that contains their values, and the syntax
+ * of the command line.
  *
  * To add an option, add a constant to `enum option_id`, a field to `struct config`, and a row to
  * the table in options.c, with the next release as `since`. The command line, the environment
@@ -306,10 +305,5 @@ enum arguments_result {
 
 struct arguments arguments_begin(int argc, char **argv);
 enum arguments_result arguments_next(struct arguments *arguments, struct setting *setting);
-
-/* Print to stdout, and return STATUS_OS if this fails. */
-enum exit_status options_print_help(void);
-enum exit_status options_print_short_help(void); /* fits on a terminal with 24 lines */
-enum exit_status options_print_version(void);
 
 #endif

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "check.h"
+#include "cli/help.h"
 
 /* Returns the option that `word` stands for on a command line, or NULL. */
 static const struct option *find(const char *word)
@@ -128,7 +129,7 @@ static int check_lines(const char *help, const char *name)
 
 static void test_help(void)
 {
-    char *help = printed(options_print_help);
+    char *help = printed(help_print);
     for (const struct option *option = options; option < options + OPTION_COUNT; option++) {
         char label[64];
         if (option->flags & VALUE_OPTIONAL)
@@ -152,7 +153,7 @@ static void test_short_help(void)
         "-u, --url",     "-w, --wait",   "-n, --nonblock", "--once",        "-t, --ttl",
         "-q, --quiet",   "-E, --confli", "-s, --shared",   "-S, --slots",   "-c, --command",
         "    --min-hol", "--max-runtim", "--attach[=PID]", "    --status ", "--doctor"};
-    char *help = printed(options_print_short_help);
+    char *help = printed(help_print_short);
     int lines = check_lines(help, "-h");
     CHECK(lines < 24, "-h leaves a line for the prompt on a terminal with 24 lines: %d", lines);
     for (size_t i = 0; i < sizeof common / sizeof common[0]; i++)
