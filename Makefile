@@ -59,7 +59,7 @@ help:
 
 program := $(BUILD)/redislock
 tls_sources := $(sort $(wildcard src/redis/tls/*.c))
-sources := $(sort $(wildcard src/*/*.c) src/main.c $(if $(static),$(tls_sources)))
+sources := $(sort $(wildcard src/*/*.c src/admin/*/*.c) src/main.c $(if $(static),$(tls_sources)))
 generated := $(BUILD)/lua/scripts.c $(BUILD)/base/build.c
 objects := $(sources:src/%.c=$(BUILD)/obj/%.o) $(generated:.c=.o)
 manuals := $(sort $(wildcard man/*.[1-8]))

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/doctor_cluster.h"
-#include "admin/doctor_locks.h"
-#include "admin/doctor_server.h"
+#include "admin/doctor/cluster.h"
+#include "admin/doctor/locks.h"
+#include "admin/doctor/server.h"
 #include "cli/warnings.h"
 #include "command/session.h"
 #include "lock/keys.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/json.h"
+#include "admin/print/json.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "command/session.h"

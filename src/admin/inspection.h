@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "admin/inspect.h"
+#include "admin/read/inspect.h"
 #include "cli/config.h"
 #include "command/report.h"
 

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "admin/admin.h"
-#include "admin/metrics.h"
-#include "admin/names.h"
-#include "admin/table.h"
-#include "admin/view.h"
+#include "admin/print/metrics.h"
+#include "admin/read/names.h"
+#include "admin/print/table.h"
+#include "admin/print/view.h"
 #include "base/clock.h"
 #include "base/log.h"
 

@@ -7,10 +7,10 @@
 
 #include "admin/admin.h"
 #include "admin/inspection.h"
-#include "admin/line.h"
-#include "admin/merge.h"
-#include "admin/similar.h"
-#include "admin/summary.h"
+#include "admin/print/line.h"
+#include "admin/read/merge.h"
+#include "admin/read/similar.h"
+#include "admin/print/summary.h"
 #include "base/log.h"
 
 #define WAITERS_SHOWN 10 /* in the text; JSON contains all that are listed */

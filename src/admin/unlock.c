@@ -7,8 +7,8 @@
 
 #include "admin/admin.h"
 #include "admin/inspection.h"
-#include "admin/line.h"
-#include "admin/similar.h"
+#include "admin/print/line.h"
+#include "admin/read/similar.h"
 #include "base/clock.h"
 #include "base/log.h"
 

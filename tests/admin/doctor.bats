@@ -301,7 +301,7 @@ lines_of_page() {
     URL=redis://127.0.0.1:1 doctor --connect-timeout 300ms
     assert_equal "$(sed -n 3p "$ROOM/page" | sed 's/cache.internal:6379/127.0.0.1:1/')" \
         "$(grep -v '^setting ' <<<"$output")"
-    grep -qF "$(sed -n '2s/^warning *//p' "$ROOM/page")" "$ROOT/src/admin/doctor_server.c"
+    grep -qF "$(sed -n '2s/^warning *//p' "$ROOM/page")" "$ROOT/src/admin/doctor/server.c"
 }
 
 @test "--doctor names the product and its version" {

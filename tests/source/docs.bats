@@ -301,7 +301,7 @@ acl_of_man() {
         grep -ohE "redis\.p?call\('[A-Z]+'" "$ROOT"/src/lua/*.lua "$ROOT"/src/lua/lib/*.lua |
             sed "s/.*('//"
         grep -ohE '"[A-Z]{3,}"' "$ROOT"/src/redis/{client,server,primary,script}.c | grep -vE 'AUTH|SENTINEL|CLUSTER|SLOTS|INFO' # optional
-        grep -ohE 'words\[\] = \{"[A-Z]+' "$ROOT"/src/lock/*.c "$ROOT"/src/admin/scan.c | sed 's/.*"//'
+        grep -ohE 'words\[\] = \{"[A-Z]+' "$ROOT"/src/lock/*.c "$ROOT"/src/admin/read/scan.c | sed 's/.*"//'
         grep -ohE '"CLUSTER", "[A-Z]+"' "$ROOT/src/redis/server.c" | sed 's/", "/|/'
     } | tr -d "\"'" | tr '[:upper:]' '[:lower:]' | sort -u) \
         <(acl_of_man | sed -n 's/^+//p' | sort)
@@ -313,7 +313,7 @@ doctor_acl_of_man() {
 }
 
 @test "the manual page lists the additional commands of --doctor" {
-    diff -u <(grep -ohE 'const.*\{"[A-Z]+"(, "[A-Z]+")?' "$ROOT"/src/admin/doctor*.c |
+    diff -u <(grep -ohE 'const.*\{"[A-Z]+"(, "[A-Z]+")?' "$ROOT"/src/admin/doctor{,/*}.c |
         sed -E 's/.*\{"([A-Z]+)"(, "(WHOAMI|SLOTS)")?.*/\1|\3/; s/\|$//' | tr '[:upper:]' '[:lower:]' |
         grep -vxF "$(acl_of_man | sed -n 's/^+//p')" | sort -u) \
         <(doctor_acl_of_man | cut -c2- | sort -u)
@@ -527,7 +527,7 @@ every_kind() {
     diff -u <(grep -oE '"[a-z_]+":' "$ROOM/json" | tr -d '":' | sort -u) \
         <(grep -E '^(\.It|\.Va)' "$ROOM/page" | grep -oE 'Va .*' | sed 's/^Va //' | tr -s ' ,' '\n' |
             grep -E '^[a-z_]+$' | sort -u)
-    grep -E '\[HOLDER_|modes\[\] =' "$ROOT/src/admin/json.c" | grep -oE '"[a-z]+"' | tr -d '"' | sort -u >"$ROOM/words"
+    grep -E '\[HOLDER_|modes\[\] =' "$ROOT/src/admin/print/json.c" | grep -oE '"[a-z]+"' | tr -d '"' | sort -u >"$ROOM/words"
     diff -u "$ROOM/words" \
         <(sed -n 's/^\.Cm //p' "$ROOM/page" | tr -s ' ,' '\n' | grep -E '^[a-z]+$' | sort -u)
     diff -u <(grep -oE '"(kind|mode)":"[a-z]+"' "$ROOM/json" | cut -d'"' -f4 | sort -u) \

@@ -45,7 +45,7 @@ refuses_script() { # LINES EXPECTED
     refuses_include redis/client.c '"cli/config.h"' "redis may not include cli"
     refuses_include redis/client.c '"lock/lease.h"' "redis may not include lock"
     refuses_include lock/lease.c '"command/run.h"' "lock may not include command"
-    refuses_include command/run.c '"admin/inspect.h"' "command may not include admin"
+    refuses_include command/run.c '"admin/read/inspect.h"' "command may not include admin"
     refuses_include job/child.h '  "command/run.h"' "job may not include command"
     refuses_include job/child.c '"lock/lease.h"' "job may not include lock"
     refuses_include lock/lease.c '"job/child.h"' "lock may not include job"
@@ -55,6 +55,14 @@ refuses_script() { # LINES EXPECTED
     accepts_include lock/lease.c '"redis/client.h"'
     accepts_include lock/lease.c '"lua/scripts.h"'
     accepts_include main.c '"command/run.h"'
+}
+
+@test "of the folders in admin, only print may include another one: read" {
+    mkdir "$TREE"/admin/{doctor,print,read}
+    refuses_include admin/read/state.c '"admin/print/line.h"' "admin/read may not include admin/print"
+    refuses_include admin/print/line.c '"admin/doctor/report.h"' "admin/print may not include admin/doctor"
+    accepts_include admin/print/line.c '"admin/read/state.h"'
+    accepts_include admin/status.c '"admin/print/line.h"'
 }
 
 @test "no modules in src include each other" {

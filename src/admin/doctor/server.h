@@ -1,0 +1,27 @@
+/*
+ * The questions that --doctor asks one server.
+ */
+#ifndef REDISLOCK_ADMIN_DOCTOR_SERVER_H
+#define REDISLOCK_ADMIN_DOCTOR_SERVER_H
+
+#include "admin/doctor/report.h"
+#include "redis/server.h"
+
+/* Checks the connection, the login and the latency. Returns false if the server cannot be used. */
+bool doctor_server_connect(struct doctor *doctor, struct server *server);
+
+/* Sends one command, which ends with NULL. Returns NULL if it is refused or there is no answer. */
+const struct reply *doctor_server_ask(const struct doctor *doctor, struct server *server,
+                                      const char *const *words);
+
+/* Checks the role and the settings of the server at `url`, the user and the encryption. */
+void doctor_server_examine(struct doctor *doctor, struct server *server, const struct url *url);
+
+/*
+ * Compares the clocks. Returns false if scripts cannot read that of the server. `key` is not
+ * changed; it must be the key of a lock that this server would store.
+ */
+bool doctor_server_examine_clock(const struct doctor *doctor, struct server *server,
+                                 const char *key);
+
+#endif

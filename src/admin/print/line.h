@@ -1,0 +1,43 @@
+/*
+ * Prints the lines of --status, --unlock and --pause, with the phrases that they share with --list:
+ *
+ *     struct text *line = line_begin_field("command");
+ *     text_add(line, holder->command);
+ *     output_text(line);
+ *
+ * There is only one line, which each call of line_begin or line_begin_field empties.
+ */
+#ifndef REDISLOCK_ADMIN_PRINT_LINE_H
+#define REDISLOCK_ADMIN_PRINT_LINE_H
+
+#include "admin/read/state.h"
+#include "base/text.h"
+
+/* Begins a line with "NAME: ". */
+struct text *line_begin(const char *name);
+
+/* Begins an indented line with a label. */
+struct text *line_begin_field(const char *label);
+
+/* Prints "NAME: held by web-2 (pid 4711, deploy) since 02:00:00, 3m12s ago". */
+void line_print_holder(const char *name, const struct lock_state *state, size_t index);
+
+/* Prints "NAME: paused by alice on ops-1 until 04:00:00". */
+void line_print_pause(const char *name, const struct holder_state *pause);
+
+/* Prints that a name does not have a record, and the `similar` names unless this is "". */
+void line_print_unknown(const char *name, const char *similar);
+
+/* Adds the date and time that the clock of this host showed at a time of the server. */
+void line_add_time(struct text *line, const struct record *record, int64_t server_ms);
+
+/* Adds "3m12s ago" for a time of the server. */
+void line_add_age(struct text *line, const struct record *record, int64_t server_ms);
+
+/* Adds the result of the last request with --once, such as "the job was already done". */
+void line_add_request_result(struct text *text, const struct once_record *once);
+
+/* Adds the exit status of a run. */
+void line_add_run_status(struct text *text, int64_t status);
+
+#endif

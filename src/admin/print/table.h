@@ -1,0 +1,32 @@
+/*
+ * The rows of --list and of its live view.
+ */
+#ifndef REDISLOCK_ADMIN_PRINT_TABLE_H
+#define REDISLOCK_ADMIN_PRINT_TABLE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "admin/read/state.h"
+#include "base/text.h"
+
+#define TABLE_ROW_MAX 4096
+
+struct columns {
+    size_t name;
+    size_t holder;
+    bool is_cut; /* longer texts are cut */
+    bool brief;  /* the last run is shown in fewer words */
+};
+
+/* The columns of a table in which nothing is cut. */
+extern const struct columns table_full_columns;
+
+/* Returns the columns for a window. */
+struct columns table_columns_for(size_t width);
+
+void table_add_head(struct text *row, const struct columns *columns);
+void table_add_row(struct text *row, const struct columns *columns, const char *name,
+                   const struct lock_state *state);
+
+#endif
