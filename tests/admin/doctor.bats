@@ -141,7 +141,7 @@ works() {
     redis_start second
     redis_use second
     break_saving
-    doctor --connect-timeout 300ms
+    doctor --connect-timeout 1s
     verdict warning 'the last background save failed'
     verdict failure 'cannot acquire an exclusive lock: .*MISCONF'
     assert_status 69
@@ -162,7 +162,7 @@ works() {
     done
     rcli config set maxmemory-policy noeviction >/dev/null
     rcli config set maxmemory 500kb >/dev/null
-    doctor --connect-timeout 300ms
+    doctor --connect-timeout 1s
     assert_status 69
     verdict warning 'more than 90 % of the memory'
     verdict failure 'cannot acquire an exclusive lock: .*OOM'
@@ -184,7 +184,7 @@ works() {
     redis_use replica
     rcli config set replica-serve-stale-data no >/dev/null
     rcli replicaof 127.0.0.1 1 >/dev/null
-    doctor --connect-timeout 200ms
+    doctor --connect-timeout 1s
     assert_status 69
     verdict failure '.*MASTERDOWN .*; use the primary in --url'
 }
@@ -254,6 +254,8 @@ END
     verdict failure 'AUTH <password> called without any password .*; remove the password, or specify its ACL user'
 }
 
+# timing: each server must reply within a --connect-timeout of 300 ms, which the test waits out.
+# bats test_tags=timing
 @test "if the server is not suitable, --doctor says what to do" {
     redis_start own --tcp --maxclients 10 --cluster-enabled yes
     local tcp

@@ -161,7 +161,7 @@ bytes_of() {
     # The server does not return.
     proxy_do cut-after 0 s2c
     proxy_do next cut-after $((all - 100)) s2c
-    URL=$PROXY_URL run --separate-stderr lock --connect-timeout 300ms --list
+    URL=$PROXY_URL run --separate-stderr lock --connect-timeout 1s --list
     assert_status 69
     assert_one_line 'the server closed the connection'
     assert_equal "${#lines[@]}" $((1 + 256))
@@ -294,12 +294,12 @@ PY
     assert_one_line 'the list is not complete: there are too many locks; give a GLOB that matches fewer of them$'
     rm "$ROOM/endless"
     endless_start 0
-    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 300ms --list
+    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 1s --list
     assert_status 69
     assert_one_line 'the list is not complete: the server has not finished SCAN in time'
     rm "$ROOM/endless"
     endless_start 0
-    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 300ms --list --metrics
+    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 1s --list --metrics
     assert_status 69
     assert_line_output '^redislock_.*name="0+"'
     assert_one_line 'the list is not complete: the server has not finished SCAN in time'

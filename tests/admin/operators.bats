@@ -838,7 +838,7 @@ consequence() {
 }
 
 @test "--unlock on a terminal asks first, and removes the lock only after y" {
-    hold one -t 2 job
+    hold one -t 4 job
     local answer
     for answer in n '' no x N; do
         run on_pty "$REDISLOCK_BIN" --unlock job <<STEPS
@@ -887,10 +887,10 @@ answer_yes() {
 }
 
 @test "--unlock never removes a newer holder than the one it has shown" {
-    hold one -t 2 job
+    hold one job
     ask_slowly
     let_go one
-    hold two -t 2 job 6>&- # only this shell may keep the steps open
+    hold two -t 4 job 6>&- # only this shell may keep the steps open
     local fence
     fence=$(holder_field fence lock:job)
     answer_yes

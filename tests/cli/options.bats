@@ -57,22 +57,23 @@ setup() {
 
 # redisson#7089, redis#6800, jedis#584, redis-py#370, django-redis#267
 @test "durations are exact to the millisecond, up to ten years" {
-    local duration ms
+    local duration ms began
     while read -r duration ms; do
+        began=$(boottime_ms)
         quickly lock -t "$duration" job -- redis-cli -s "$SOCK" eval \
             'return {redis.call("get", "lock:job"), redis.call("pttl", "lock:job")}' 0
         assert_status 0
         assert_equal "$(cut -d: -f6 <<<"${lines[0]}")" "$ms"
-        assert_between "${lines[1]}" $((ms - 400)) "$ms"
+        assert_between "${lines[1]}" $((ms - ($(boottime_ms) - began) - 2)) "$ms"
         assert_no_key lock:job
     done <<'END'
-1.5 1500
-500ms 500
+3.5 3500
+2500ms 2500
 90 90000
 1.5h 5400000
 2m 120000
-0.0005h 1800
-1.001 1001
+0.0015h 5400
+4.001 4001
 00010 10000
 3650d 315360000000
 END

@@ -70,7 +70,7 @@ refute_secret() {
         password_from "$one"
         rm -f "$ROOM/report"
         spawn job "${WITH[@]}" bash -c 'exec 5>"$0" "$@"' "$ROOM/events" "$REDISLOCK_BIN" "${GIVEN[@]}" \
-            -v --status-fd 5 -t 1500ms k -- "$WITNESS" --out "$ROOM/report" --report --signals inf --exit-on TERM
+            -v --status-fd 5 -t 3s k -- "$WITNESS" --out "$ROOM/report" --report --signals inf --exit-on TERM
         wait_for_line "$ROOM/report" '^ready'
         wait_until 10000 watchdog_of "$job"
         wait_for_line "$ROOM/job.err" 'renewed the lock'
@@ -182,7 +182,7 @@ refute_secret() {
     need_root_to_look
     redis_start master --tcp
     sentinel_start s1 "$(redis_port master)" 1 "requirepass $WORD"
-    spawn job bash -c 'exec 5>"$0" "$@"' "$ROOM/events" "$REDISLOCK_BIN" -v --status-fd 5 -t 1500ms \
+    spawn job bash -c 'exec 5>"$0" "$@"' "$ROOM/events" "$REDISLOCK_BIN" -v --status-fd 5 \
         -u "redis+sentinel://127.0.0.1:$(redis_port s1)/mymaster" --sentinel-password-file "$ROOM/password" \
         k -- "$WITNESS" --out "$ROOM/report" --report --signals inf --exit-on TERM
     wait_for_line "$ROOM/report" '^ready'
@@ -332,7 +332,7 @@ PY
     last=LAST=$(printf '%064d' 0)
     for one in "${SOURCES[@]}"; do
         password_from "$one"
-        spawn job "${WITH[@]}" "$last" "$REDISLOCK_BIN" "${GIVEN[@]}" -v -t 1500ms k -- sleep 99
+        spawn job "${WITH[@]}" "$last" "$REDISLOCK_BIN" "${GIVEN[@]}" -v -t 3s k -- sleep 99
         wait_for_line "$ROOM/job.err" 'renewed the lock'
         expected=1
         [[ $one != @(variable|auth) ]] || expected=2 # the second one is in the caller's environment

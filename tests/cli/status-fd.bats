@@ -50,7 +50,7 @@ assert_schema() {
 }
 
 @test "a run reports all events from acquired to ended" {
-    with_events -t 1500ms job -- "$WITNESS" --sleep 1000 --exit 3 || true
+    with_events -t 3 --max-runtime 20 job -c 'until grep -q extended "$ROOM/events"; do sleep 0.05; done; exit 3' || true
     [[ $(event_names) =~ ^acquired\ started\ (extended\ )+exited\ released\ ended$ ]] || fail "$(event_names)"
     assert_schema
     assert_equal "$(event acquired .key) $(event exited .status) $(event ended .status)" 'lock:job 3 3'

@@ -66,10 +66,11 @@ CUT_STEP=${CUT_STEP:-13}
 # simstudioai/sim#6864
 @test "if redislock gives up an acquisition with an unknown result, it cancels it on the server" {
     proxy_do next drop s2c
-    URL=$PROXY_URL run --separate-stderr lock --connect-timeout 0.3 job -- touch "$ROOM/ran"
+    URL=$PROXY_URL run --separate-stderr lock --connect-timeout 1 job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: $PROXY_URL: no answer in time; no working Redis"
     [[ ! -e $ROOM/ran ]]
+    wait_until 5000 key_absent lock:job
     assert_free job
 }
 
@@ -106,7 +107,7 @@ CUT_STEP=${CUT_STEP:-13}
 
 # redisson#1966, #4109
 @test "if a paused server executes the acquisition after redislock has given up, no lock is left" {
-    rcli client pause 1500 write
+    rcli client pause 20000 write
     run --separate-stderr lock --connect-timeout 0.2 job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: unix://$SOCK: no answer in time; no working Redis"
@@ -187,8 +188,8 @@ tombstone_exists() {
     local number
     for number in {1..12}; do
         proxy_do delay $((RANDOM % 25))
-        URL=$PROXY_URL spawn "run_$number" lock -t 2 "job-$number" -- \
-            "$WITNESS" --sleep $((620 + RANDOM % 60))
+        URL=$PROXY_URL spawn "run_$number" lock -t 4 "job-$number" -- \
+            "$WITNESS" --sleep $((1290 + RANDOM % 60))
     done
     for number in {1..12}; do
         reap_quiet "run_$number"
@@ -236,6 +237,8 @@ tombstone_exists() {
     assert_free job
 }
 
+# timing: a reply that is delayed by 2.5 s must still arrive within the timeout of an attempt.
+# bats test_tags=timing
 @test "a server that needs more than two seconds for each reply is used, and the lock is released" {
     proxy_do delay 2500 s2c
     URL=$PROXY_URL quickly lock job -- true

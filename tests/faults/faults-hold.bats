@@ -52,6 +52,8 @@ too_many_clients() {
     [[ $(rcli ping 2>&1) == *'max number of clients'* ]]
 }
 
+# timing: the holder races 40 waiters for a connection before its lease ends.
+# bats test_tags=timing
 @test "a restart while waiters use up maxclients does not cost the holder its lock" {
     redis_stop
     redis_start --appendonly yes --maxclients 25
@@ -70,14 +72,16 @@ too_many_clients() {
 }
 
 # consul#9788
+# timing: it measures the moment of the signal.
+# bats test_tags=timing
 @test "if the lock cannot be renewed, the command receives SIGTERM at the calculated time" {
     # With -t 2, the lease ends 1970 ms after the last successful renewal was sent. SIGKILL is due 200 ms before its end,
     # and SIGTERM 500 ms before SIGKILL.
     hold_through job -t 2 job
     wait_until 10000 renewed job 1
     local expiry stopped
-    expiry=$(expiry_of job) # a little later, because the server received it later
     proxy_do blackhole
+    expiry=$(expiry_of job) # a little later, because the server received it later
     reap job
     assert_status 79
     assert_no_output
@@ -97,8 +101,8 @@ too_many_clients() {
     before=$(calls pexpire)
     wait_until 10000 calls_reach pexpire $((before + 1))
     mapfile -t pids < <(ticker_pids "$ROOM/ticks")
-    expiry=$(expiry_of job)
     proxy_do blackhole
+    expiry=$(expiry_of job)
     wait_until 60000 all_gone "${pids[@]}"
     reap job
     assert_status 79
@@ -118,7 +122,7 @@ too_many_clients() {
 
 @test "with --on-lost warn, a lock that is taken during a long outage is reported as lost once" {
     local before
-    hold_through job -t 1 --on-lost warn job
+    hold_through job -t 2 --on-lost warn job
     proxy_do blackhole
     wait_for_line "$ROOM/job.err" 'may be lost; the command continues'
     rcli set lock:job theirs px 60000
@@ -131,7 +135,7 @@ too_many_clients() {
 }
 
 @test "with --on-lost warn, a loss is also reported if the lock was renewed after an earlier outage" {
-    hold_through job -t 1 --on-lost warn job
+    hold_through job -t 3 --on-lost warn job
     proxy_do blackhole
     rcli pexpire lock:job 60000
     wait_for_line "$ROOM/job.err" 'may be lost; the command continues'

@@ -29,9 +29,11 @@ setup() {
 
 # cozy-stack#4911
 @test "if another redislock takes the lock, the command is stopped, and the message names the new holder" {
-    hold_through job -t "$(lease 3000)" job
+    hold_through job -t "$(lease 4000)" job
+    proxy_do hold # a renewal would restore the key
     rcli del lock:job
     hold other job
+    proxy_do pass
     reap job
     assert_status 79
     assert_line_stderr "lost the lock: it is now held by .* \(pid $other, "
@@ -82,10 +84,12 @@ setup() {
 
 # valkey#2651, redis#416, #217
 @test "a deleted key is not restored if another job has held the lock in between" {
-    hold_through job -t "$(lease 3000)" job
+    hold_through job -t "$(lease 4000)" job
+    proxy_do hold # a renewal would restore the key
     rcli del lock:job
     run --separate-stderr lock job -- true
     assert_status 0
+    proxy_do pass
     reap job
     assert_status 79
     assert_line_stderr 'lost the lock: its key is missing, and the lock has been removed or acquired by another run since then'

@@ -95,7 +95,7 @@ finish() {
     finish taken
     assert_one_line ': taken: the lock was lost while the command was running: it is now held by another'
 
-    start unknown -t 1.5 unknown
+    start unknown -t 3 unknown
     redis_stop
     finish unknown
     assert_line_stderr ": unknown: cannot release the lock: unix://$SOCK: [^;]+; it will expire$"
@@ -103,7 +103,7 @@ finish() {
 
 # hiredis#840, #432
 @test "if the server is killed before the command ends, redislock exits in time with the command's status" {
-    start job -t 1.5 job
+    start job -t 3 job
     redis_kill9
     local before
     before=$(boottime_ms)
@@ -114,7 +114,7 @@ finish() {
 
 # hiredis#840, #432
 @test "if the server is frozen before the command ends, redislock exits in time with the command's status" {
-    start job -t 1.5 job
+    start job -t 3 job
     redis_freeze
     local before
     before=$(boottime_ms)
@@ -127,7 +127,7 @@ finish() {
 
 @test "redislock does not release the lock after its lease has ended" {
     proxy_start
-    URL=$PROXY_URL start job -t 1.5 job
+    URL=$PROXY_URL start job -t 3 job
     proxy_do hold
     touch "$ROOM/job.go"
     reap job

@@ -167,6 +167,8 @@ load ../lib/queue
     assert_served one two three four five
 }
 
+# timing: the server must restart, and the holder reconnect, within the rest of a lease.
+# bats test_tags=timing
 @test "if Redis restarts without its data, the holder restores its lock before a waiter can get it" {
     local one two joined ttl
     ttl=6000ms # a restart takes a second on a busy machine

@@ -74,6 +74,8 @@ lock_is_older_than() {
     ((left > 0 && 9000 - left >= $1))
 }
 
+# timing: the test must see the key between the end of the job and the expiry.
+# bats test_tags=timing
 @test "if the lock cannot be renewed, the command is stopped before the lock expires" {
     hold_with_events job -t 3 job
     swallow "$PORT"
@@ -164,6 +166,8 @@ lock_is_older_than() {
     assert_status 69 # nobody knows whether the lock is still held
 }
 
+# timing: the timeout for a silent server uses a part of a lease of 3 s.
+# bats test_tags=timing
 @test "with three servers, an unreachable one delays a run only by its timeout" {
     local began
     redis_start s2 --tcp

@@ -55,6 +55,8 @@ outlasts() {
     assert_line_output '^ok .*an exclusive lock can be acquired'
 }
 
+# timing: it counts the requests in one second of an accelerated clock.
+# bats test_tags=timing
 @test "the longer a waiter polls, the less often it does" {
     local holder one before
     rcli acl setuser default -subscribe >/dev/null

@@ -384,7 +384,7 @@ refused_by() {
     # shellcheck disable=SC2086 # words on purpose
     rows $others
     assert_one_line "the list is not complete: $ONE: redis\\+cluster://.*TRYAGAIN.*; and 1 more lock"
-    run --separate-stderr lock --connect-timeout 300ms --list --json
+    run --separate-stderr lock --connect-timeout 1s --list --json
     assert_status 69
     assert_equal "$(json_names)" "$(LC_ALL=C sort <<<"$others" | xargs)"
     run on_pty "$REDISLOCK_BIN" -u "$URL" --list --watch=100ms <<'STEPS'
@@ -472,7 +472,7 @@ lose_during_list() {
     talker_start --tcp "when CLUSTER $(primaries "$(redis_port n1)" "$(redis_port n2)" 1)" # then it disconnects
     rcli_at n2 script flush >/dev/null # so that redislock must find its lock again
     URL=redis+cluster://${TALKER_URL#redis://},127.0.0.1:$(redis_port n1) run --separate-stderr lock \
-        --connect-timeout 300ms --list
+        --connect-timeout 1s --list
     assert_status 69
     rows "$ONE" "$TWO"
     assert_one_line 'the list is not complete: redis://127.0.0.1:1: Connection refused'
@@ -670,6 +670,8 @@ is_master_of_slots() {
 # If a node wins a second election within four node timeouts, it counts the votes of the first one, and for a moment
 # two nodes are primaries (redis/redis#8753). So each node takes over only once here.
 # redisson#4822
+# timing: the nodes start an election whenever one of them is silent for a second.
+# bats test_tags=timing
 @test "during failovers, each acquisition gets one larger fencing token and is released once" {
     local URL master replica name other last
     own_cluster
@@ -705,6 +707,8 @@ lock_with_replica() {
 }
 
 # infrahub#9450, redbeat#163, node-redlock#16
+# timing: the nodes start an election whenever one of them is silent for a second.
+# bats test_tags=timing
 @test "if the primary is killed, the job continues with its replica, and the waiter gets its turn" {
     local URL name replica
     lock_with_replica
@@ -721,6 +725,8 @@ lock_with_replica() {
     assert_no_overlap "$ROOM/log"
 }
 
+# timing: the nodes start an election whenever one of them is silent for a second.
+# bats test_tags=timing
 @test "after a planned failover, a waiter gets its turn immediately, although it still listens to the old primary" {
     local URL name replica
     lock_with_replica
@@ -742,6 +748,8 @@ n3_knows() {
     is_master_of_slots "$1" && rcli_at n3 cluster nodes | grep -q ":$(redis_port "$1")@.* master "
 }
 
+# timing: the nodes start an election whenever one of them is silent for a second.
+# bats test_tags=timing
 @test "after a failover, --list uses the new primary and shows each lock once" {
     local URL names first second
     own_cluster
@@ -767,6 +775,8 @@ n3_knows() {
     assert_equal "$(json_names)" "$(LC_ALL=C sort <<<"$names" | xargs)"
 }
 
+# timing: the election must end within a lease or a timeout.
+# bats test_tags=timing
 @test "if the primary is killed before it has replicated the lock, the job restores the lock on the replica" {
     local URL name replica
     lock_with_replica
@@ -781,6 +791,8 @@ n3_knows() {
     assert_line_stderr 'has been restored'
 }
 
+# timing: the election must end within a lease or a timeout.
+# bats test_tags=timing
 @test "if a job ends while the old primary is frozen, its lock is released on the new one" {
     local URL name replica
     lock_with_replica
@@ -796,6 +808,8 @@ n3_knows() {
     free_on "$replica" "lock:$name"
 }
 
+# timing: the election must end within a lease or a timeout.
+# bats test_tags=timing
 @test "an old primary that was frozen does not grant the lock to a waiter" {
     local URL name replica token began
     lock_with_replica

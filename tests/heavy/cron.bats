@@ -84,6 +84,8 @@ have_ended() {
     assert_line_output 'runs +1 ended, 1 skipped, 0 lost the lock'
 }
 
+# timing: the cron daemons must start their jobs within one period of --once.
+# bats test_tags=timing
 @test "ten jobs with --once in one minute succeed once each, although redislock is killed or the first run fails" {
     local job lines=()
     # The first run of the jobs 1 to 4 kills redislock, and that of the jobs 5 to 8 fails.
@@ -145,6 +147,8 @@ END
     assert_equal "$(sort statuses | uniq -c | xargs)" '3 0 web-1 2 0 web-2'
 }
 
+# timing: the cron daemons must start their jobs within one period of --once.
+# bats test_tags=timing
 @test "a job that takes longer than the time of --once runs once per tick" {
     echo 'sleep 4' | tee run-1 >run-2
     crontab_of "0 2 * * * $(record redislock --once 3s -w 1m job -- ./job)"

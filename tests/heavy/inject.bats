@@ -43,6 +43,8 @@ waiting_run() {
     wait
 }
 
+# timing: strace must reach each call before a job with a fixed duration ends.
+# bats test_tags=timing
 @test "each system call of a run that waits in the queue may fail" {
     inject waiting_run 7 "69 71 78 79" "$ROOM/conf"
 }
@@ -76,6 +78,8 @@ attaching() {
     wait "$script" || true
 }
 
+# timing: strace must reach each call before a job with a fixed duration ends.
+# bats test_tags=timing
 @test "each system call of --attach may fail" {
     inject attaching 0 "64 69 71 78" "$ROOM/conf"
 }
@@ -94,6 +98,8 @@ long_run() {
     end_of "$pid"
 }
 
+# timing: strace must reach each call before a job with a fixed duration ends.
+# bats test_tags=timing
 @test "each system call after the start of the command may fail" {
     inject long_run 7 "71 79"
 }
@@ -114,6 +120,8 @@ attached() {
     wait_until 30000 no_case_processes || status=hangs
 }
 
+# timing: strace must reach each call before a job with a fixed duration ends.
+# bats test_tags=timing
 @test "each system call of the background process of --attach may fail" {
     inject attached 0 ""
 }

@@ -34,7 +34,7 @@ kvrocks() {
 @test "exclusive and shared locks, slots and tokens work with Kvrocks" {
     local holder
     every_mode_works
-    hold holder -t "$(lease 1200)" --status-fd 5 job 5>"$ROOM/holder.events"
+    hold holder -t "$(lease 3000)" --status-fd 5 job 5>"$ROOM/holder.events"
     run --separate-stderr lock job -- touch "$ROOM/ran"
     assert_status 75
     assert_one_line "held by $(hostname)"
@@ -61,9 +61,10 @@ kvrocks() {
 
 @test "with --once, waiters and later runs do not repeat a successful job" {
     local holder one
-    spawn holder lock --once 1h job -c 'sleep 1'
+    spawn holder lock --once 1h job -c 'until [ -e "$ROOM/go" ]; do sleep 0.02; done'
     wait_until 5000 key_exists lock:job
     queue_up one --once 1h job
+    touch "$ROOM/go"
     reap_quiet holder
     reap_quiet one
     run --separate-stderr lock --once 1h job -- touch "$ROOM/order"

@@ -50,7 +50,7 @@ assert_clean() {
 }
 
 @test "a run with a watchdog process and a renewal has no errors" {
-    checked -v -t 6s job -- "$WITNESS" --sleep 2500
+    checked -v -t 6s job -- "$WITNESS" --sleep 4000
     assert_status 0
     assert_line_stderr 'renewed the lock'
     assert_clean

@@ -204,6 +204,8 @@ view_pid() {
     tr -d ' ' <"/proc/$shell/task/$shell/children"
 }
 
+# timing: the view must show the outage, and the server return, within the lease.
+# bats test_tags=timing
 @test "the view continues while the server is away, and shows the error" {
     redis_start own
     redis_use own

@@ -73,6 +73,8 @@ is_zombie() {
     [[ $(ps -o stat= -p "$1") == Z* ]]
 }
 
+# timing: it compares the end of the script with the expiry of the lock.
+# bats test_tags=timing
 @test "if the background process of --attach is frozen, the script receives SIGTERM before the lock expires" {
     script_with_lock
     freeze "$BACKGROUND"

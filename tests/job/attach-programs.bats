@@ -65,6 +65,8 @@ assert_programs_end() {
     wait_until 10000 process_gone "$(pid_of last)"
 }
 
+# timing: the programs must log TERM in the 500 ms before KILL.
+# bats test_tags=timing
 @test "with -k, the watchdog process stops the programs if the background process is killed" {
     busy_script -k 500ms
     kill -KILL "$BACKGROUND"

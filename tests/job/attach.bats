@@ -386,11 +386,14 @@ stay'
     go "$one"
     reap one
     assert_output end
+    freed lock:job
     OPTIONS='-t 2 --no-restore' run_script one dash
     rcli del lock:job >/dev/null
     after_loss one
 }
 
+# timing: it measures the time between SIGTERM and SIGKILL.
+# bats test_tags=timing
 @test "a script that ignores SIGTERM is killed only with -k, and early if another client has taken the lock" {
     script_of stubborn <<<'trap "" TERM
 "$REDISLOCK_BIN" $OPTIONS --attach --status-fd 5 job || exit
@@ -425,13 +428,13 @@ stay'
     assert_line_stderr \
         '^redislock: job: lost the lock: it is now held by another program .*; stopping the script with SIGTERM$'
     rcli del lock:job >/dev/null
-    OPTIONS='--max-runtime 300ms' run_script two dash
+    OPTIONS='--max-runtime 300ms' spawn two dash "$ROOM/script"
     reap two
     assert_line_stderr '^redislock: job: the script has reached --max-runtime; stopping'
 }
 
 @test "with --status-fd 2, the events after the reason arrive, too" {
-    OPTIONS='--max-runtime 300ms --status-fd 2' run_script one dash
+    OPTIONS='--max-runtime 300ms --status-fd 2' spawn one dash "$ROOM/script"
     reap one
     wait_until 5000 event_seen "$ROOM/one.err" released
     assert_line_stderr 'the script has reached --max-runtime'
@@ -452,6 +455,8 @@ stay'
     assert_equal "$(rcli get lock:job)" other
 }
 
+# timing: the outage must end between the deadline of the lease and its expiry.
+# bats test_tags=timing
 @test "with --on-lost warn, a second loss after a successful renewal is reported, too" {
     OPTIONS='-t 9 -k 3 --on-lost warn --status-fd 5' run_script one dash 5>"$ROOM/events"
     rcli client pause 6500 >/dev/null # longer than redislock relies on the lease, but shorter than the TTL
@@ -463,6 +468,8 @@ stay'
     reap one
 }
 
+# timing: the script must be ready before --max-runtime ends.
+# bats test_tags=timing
 @test "--max-runtime stops the script with --signal, and with SIGKILL after -k" {
     OPTIONS='--max-runtime 800ms' run_script one dash
     after_loss one
@@ -470,6 +477,7 @@ stay'
     OPTIONS='--max-runtime 800ms --signal INT' run_script one dash
     reap one
     assert_status 130
+    freed lock:job
     script_of stubborn <<<'trap "" TERM
 "$REDISLOCK_BIN" --max-runtime 800ms -k 200ms --attach job || exit
 stay'
@@ -479,6 +487,8 @@ stay'
     freed lock:job
 }
 
+# timing: the script must be ready before --max-runtime ends.
+# bats test_tags=timing
 @test "--max-runtime also stops a script that is suspended, so that it does not keep the lock" {
     OPTIONS='--max-runtime 800ms' run_script one dash
     kill -STOP "$one"

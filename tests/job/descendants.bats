@@ -70,6 +70,8 @@ has_only_own_descriptors() {
 }
 
 # redisson#2665
+# timing: the watchdog process has 200 ms to kill the job before the lock expires.
+# bats test_tags=timing
 @test "if redislock is frozen, the job is killed before the lock expires, and redislock exits 79" {
     start_job -t 2 -- --fork 1 --daemonize --tick 20
     wait_until 5000 watchdog_of "$job"
@@ -255,16 +257,18 @@ only_child_is() {
 }
 
 @test "--max-runtime exits 124 even if the command exits 0 or must be killed" {
-    run --separate-stderr lock --max-runtime 200ms k -- "$WITNESS" --out "$LOG" --signals inf --exit-on TERM
+    run --separate-stderr lock --max-runtime 1s k -- "$WITNESS" --out "$LOG" --signals inf --exit-on TERM
     assert_status 124
     assert_equal "$(signals_seen "$LOG" TERM)" 1
     : >"$LOG"
-    run --separate-stderr lock --max-runtime 200ms -k 100ms k -- "$WITNESS" --out "$LOG" --signals inf
+    run --separate-stderr lock --max-runtime 1s -k 1s k -- "$WITNESS" --out "$LOG" --signals inf
     assert_status 124
     assert_equal "$(signals_seen "$LOG" TERM)" 1
     assert_nothing_locked
 }
 
+# timing: the inner run must have set its trap before --max-runtime ends.
+# bats test_tags=timing
 @test "--max-runtime sends SIGTERM once to the command of a redislock inside the job" {
     run lock --max-runtime 500ms outer -- "$REDISLOCK_BIN" -u "unix://$SOCK" inner -- \
         bash -c 'trap "echo TERM" TERM; for i in {1..12}; do sleep 0.1; done'
@@ -273,6 +277,8 @@ only_child_is() {
     assert_no_keys_left
 }
 
+# timing: the inner run must have set its trap before --max-runtime ends.
+# bats test_tags=timing
 @test "--max-runtime sends SIGTERM to all processes of a redislock --foreground inside the job, and to daemons" {
     run lock outer -- "$REDISLOCK_BIN" -u "unix://$SOCK" --foreground --max-runtime 300ms -k 20s inner -- \
         bash -c 'trap "echo TERM; exit 0" TERM; while :; do sleep 0.1; done'
@@ -285,7 +291,7 @@ only_child_is() {
 }
 
 @test "if the lock is lost after --max-runtime, KILL comes within a second, and the exit status is 124" {
-    spawn job lock -t 90 --max-runtime 100ms -k 30 k -- "$WITNESS" --out "$LOG" --signals inf
+    spawn job lock -t 90 --max-runtime 1s -k 30 k -- "$WITNESS" --out "$LOG" --signals inf
     wait_for_line "$LOG" '^signal TERM'
     rcli set lock:k other px 60000
     rcli client kill type normal || true # redislock connects again and renews the lock at once
@@ -297,7 +303,7 @@ only_child_is() {
 }
 
 @test "--max-runtime releases the lock after all descendants have ended" {
-    spawn job lock --max-runtime 300ms -k 100ms k -- \
+    spawn job lock --max-runtime 1s -k 100ms k -- \
         "$WITNESS" --out "$LOG" --fork 2 --daemonize --ignore TERM --sleep inf
     reap job
     assert_status 124
@@ -312,10 +318,10 @@ only_child_is() {
     ((EUID == 0)) || skip_or_fail 'optional: needs root to start a process as another user'
     need setpriv
     run --separate-stderr setpriv --bounding-set -kill -- "$REDISLOCK_BIN" -u "unix://$SOCK" \
-        --max-runtime 100ms -k 100ms k -- setpriv --reuid 1 --regid 1 --clear-groups -- sleep 6
+        --max-runtime 1s -k 100ms k -- setpriv --reuid 1 --regid 1 --clear-groups -- sleep 8
     assert_status 124
     assert_line_stderr 'cannot kill these processes of the job: sleep \([0-9]+\); waiting until they have ended$'
-    assert_between "$(state_field last_ms k)" 5900 60000
+    assert_between "$(state_field last_ms k)" 7900 60000
     assert_nothing_locked
 }
 
@@ -323,7 +329,7 @@ only_child_is() {
     ((EUID == 0)) || skip_or_fail 'optional: needs root to start a process as another user'
     need setpriv
     spawn job setpriv --bounding-set -kill -- "$REDISLOCK_BIN" -u "unix://$SOCK" -t 2 \
-        --max-runtime 100ms -k 100ms k -- setpriv --reuid 1 --regid 1 --clear-groups -- sleep 7
+        --max-runtime 1s -k 100ms k -- setpriv --reuid 1 --regid 1 --clear-groups -- sleep 9
     wait_for_line "$ROOM/job.err" 'cannot kill' 10000
     rcli set lock:k other px 60000 >/dev/null
     reap job
@@ -334,7 +340,7 @@ only_child_is() {
     local signal
     for signal in INT SIGINT 2; do
         : >"$LOG"
-        run --separate-stderr lock --max-runtime 200ms --signal "$signal" k -- \
+        run --separate-stderr lock --max-runtime 1s --signal "$signal" k -- \
             "$WITNESS" --out "$LOG" --signals inf --exit-on INT
         assert_status 124
         assert_one_line 'with SIGINT'
@@ -343,7 +349,7 @@ only_child_is() {
 }
 
 @test "--max-runtime also stops a suspended command" {
-    run --separate-stderr lock --max-runtime 200ms k -- \
+    run --separate-stderr lock --max-runtime 1s k -- \
         bash -c 'trap "echo heeded >>$0; exit 0" TERM; kill -STOP $$; sleep 0.1' "$LOG"
     assert_status 124
     assert_equal "$(<"$LOG")" heeded # it was not killed

@@ -20,6 +20,8 @@ load ../lib/locks
     assert_status 79
 }
 
+# timing: the watchdog process has 300 ms to kill the job before the lock expires.
+# bats test_tags=timing
 @test "if redislock is frozen right after it has started the command, the job ends before the lock expires" {
     spawn job lock -t 3 k -- sh -c 'sleep 99 & echo "$$ $!" >"$0"; kill -STOP "$PPID"; exec sleep 99' "$LOG"
     wait_until 10000 process_stopped "$job"
@@ -32,6 +34,8 @@ load ../lib/locks
     assert_equal "$(rcli get lock:k)" next
 }
 
+# timing: the holders must continue between the kill of their jobs and the expiry.
+# bats test_tags=timing
 @test "if the lock of a frozen redislock can still be renewed, redislock reports that its job was killed" {
     local holder holders=() pids=()
     for holder in h{1..16}; do # the error appeared in every third run

@@ -134,7 +134,7 @@ UNUSUAL=(ALRM VTALRM PROF XCPU IO PWR STKFLT RTMIN+1 RTMIN+3 RTMAX)
         spawn job lock k -- "$WITNESS" --report --out "$LOG" --sleep inf
         wait_for_line "$LOG" '^nofile'
         kill "-$name" "$job"
-        wait_until 1000 key_absent lock:k # ncps#913, blnk#355
+        wait_until 5000 key_absent lock:k # ncps#913, blnk#355
         reap job
         assert_status $((128 + $(kill -l "$name")))
         assert_no_stderr

@@ -217,7 +217,7 @@ END
 @test "a job that is stopped for longer than its TTL is killed, and fg exits 79" {
     on_shell <<'END'
 expect =>
-line $L -t 1 k -- sh -c '"$WITNESS" --out $LOG --tick 20 & until grep -q tick $LOG; do sleep 0.02; done; echo ready-$((6*7)); wait'
+line $L -t 3 k -- sh -c '"$WITNESS" --out $LOG --tick 20 & until grep -q tick $LOG; do sleep 0.02; done; echo ready-$((6*7)); wait'
 expect ready-42
 send \x1a
 expect Stopped
@@ -262,12 +262,12 @@ END
 @test "^Z also stops a job with a redirected stdin, and fg continues it" {
     on_shell <<'END'
 expect =>
-line $L k -- bash -c 'echo ready-$((6*7)); read -t 0.5 <>$LOG.never; exit 3' </dev/null
+line $L k -- bash -c 'echo ready-$((6*7)); until [ -e $LOG.go ]; do read -t 0.02 <>$LOG.never; done; exit 3' </dev/null
 expect ready-42
 send \x1a
 expect Stopped
 expect =>
-line fg; echo "status $?"
+line touch $LOG.go; fg; echo "status $?"
 expect status 3
 line exit
 wait 0

@@ -39,12 +39,14 @@ _child_called() {
     return 1
 }
 
-# expiry_of NAME: prints the earliest time at which the lock can expire, as the server reports it now.
+# expiry_of NAME: prints when the lock expires, in ms since boot. The server reads its own clock, so a slow request does
+# not change the result.
 expiry_of() {
-    local now left
-    now=$(boottime_ms)
-    left=$(rcli pttl "lock:$1")
-    printf '%s\n' "$((now + left))"
+    local expiry_ms
+    expiry_ms=$(rcli eval 'local time = redis.call("time")
+        return time[1] * 1000 + time[2] / 1000 + redis.call("pttl", KEYS[1])' 1 "lock:$1")
+    _now
+    printf '%s\n' "$((NOW_MS + expiry_ms - ${EPOCHREALTIME//[!0-9]/} / 1000))"
 }
 
 # Like assert_no_keys_left, but the tombstones of interrupted acquisitions may remain.

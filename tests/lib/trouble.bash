@@ -12,7 +12,7 @@ REFUSALS=()
 # LOGIN=1, ITEM is the reply to the login.
 refused() {
     local items=() expected=() reason=() number wrong=0 job
-    set -- --connect-timeout "$(lease 300)" "$@"
+    set -- --connect-timeout 1s "$@"
     for ((number = 0; number < ${#REFUSALS[@]} / 3; number++)); do
         expected+=("${REFUSALS[number * 3]}") reason+=("${REFUSALS[number * 3 + 1]}")
         items+=("about $(_refusal_word "$number") ${REFUSALS[number * 3 + 2]}")

@@ -129,7 +129,7 @@ assert_theirs() {
 # --- Another program deletes redislock's lock ---
 
 @test "if the key was deleted and a new holder has the lock, redislock does not overwrite it" {
-    hold first -t 3s job # one second until the renewal
+    hold first -t 6s job # two seconds until the renewal
     assert_equal "$(compare_and_delete lock:job "$(rcli get lock:job)")" 1
     run --separate-stderr lock --min-hold 60 job -- true
     assert_status 0

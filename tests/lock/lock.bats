@@ -127,6 +127,8 @@ one_left() {
 }
 
 # redis-py#554, #818, redis/redis#4850
+# timing: it samples the expiry while a lease of 2 s is renewed.
+# bats test_tags=timing
 @test "a held lock always has an expiry, which is never longer than the TTL" {
     hold first -t 2s job
     redis-cli -s "$SOCK" -r 120 -i 0.01 pttl lock:job >"$ROOM/pttl"
@@ -148,6 +150,8 @@ one_left() {
     assert_all_expire
 }
 
+# timing: it compares the number of renewals with the elapsed time.
+# bats test_tags=timing
 @test "the lock is renewed every third of the TTL, and not more often" {
     local began ended
     lock job -- true # creates the state hash

@@ -70,7 +70,7 @@ assert_second_refused() {
 
 # kvz/cronlock#11, consul#2864, objectstack#14619
 @test "the lock is kept after redislock was killed, even if the TTL is shorter" {
-    hold first --min-hold 60s -t 1s job
+    hold first --min-hold 60s -t 10s job
     kill -KILL "$first"
     wait_until 5000 process_gone "$first"
     assert_between "$(rcli pttl lock:job)" 30000 60000
@@ -90,8 +90,8 @@ assert_second_refused() {
 @test "renewals do not shorten a minimum hold that is longer than the TTL" {
     local began
     began=$(boottime_ms)
-    hold first --min-hold 60s -t 1500ms job
-    redis-cli -s "$SOCK" -r 70 -i 0.01 pttl lock:job >"$ROOM/pttl"
+    hold first --min-hold 60s -t 3s job
+    redis-cli -s "$SOCK" -r 130 -i 0.01 pttl lock:job >"$ROOM/pttl"
     let_go first
     assert_status 0
     awk '$1 < 30000 || $1 > 60000 { print "pttl " $1; bad = 1 } END { exit bad }' "$ROOM/pttl" >&2
@@ -130,10 +130,9 @@ older_than_hold() {
 }
 
 @test "the run is recorded, and the next holder gets a larger fencing token" {
-    lock --min-hold 100ms job -c 'exit 3' || true
+    lock --min-hold 100ms job -c 'echo "$REDISLOCK_FENCE"; exit 3' >"$ROOM/fences" || true
     assert_equal "$(state_field runs job)" 1
     assert_equal "$(state_field last_status job)" 3
-    holder_field fence lock:job >"$ROOM/fences"
     lock -w 20 job -c 'echo "$REDISLOCK_FENCE"' >>"$ROOM/fences"
     rises "$ROOM/fences"
 }

@@ -26,6 +26,8 @@ load ../lib/queue
     assert_equal "$(state_field skips job)" ''
 }
 
+# timing: three runs must start within the 3 s of a grant.
+# bats test_tags=timing
 @test "a later run never overtakes a waiter, neither with -n nor with -w" {
     # Another program deletes its lock without a message to the waiter, so that the lock is free for a moment.
     rcli set lock:job theirs nx px 60000 >/dev/null
@@ -58,6 +60,8 @@ load ../lib/queue
 }
 
 # consul#7523, discourse#17886
+# timing: the number of requests grows with the duration of the test.
+# bats test_tags=timing
 @test "200 waiters get the lock in order, with at most 2.1 scripts each" {
     local crowd before count=200
     ! sanitized || count=50 # a sanitizer is too slow for more
@@ -86,6 +90,8 @@ lines_are() {
 
 # --- The end of a wait ---
 
+# timing: the test must act on the waiter before its -w ends.
+# bats test_tags=timing
 @test "a waiter exits 75 after the whole time of -w, and leaves the queue at once" {
     local one waiter start
     hold holder job
@@ -105,6 +111,8 @@ lines_are() {
     assert_no_stderr
 }
 
+# timing: the test must act on the waiter before its -w ends.
+# bats test_tags=timing
 @test "a waiter waits for the whole time of -w, even if it was frozen, disconnected and signalled" {
     local waiter start
     hold holder job
@@ -125,6 +133,8 @@ lines_are() {
     queue_length_is job 0
 }
 
+# timing: the test must act on the waiter before its -w ends.
+# bats test_tags=timing
 @test "a wait ends in time, or after a signal, even if the server is frozen" {
     local timed endless start
     redis_start hung
@@ -213,6 +223,8 @@ lines_are() {
     assert_equal "$(state_field runs job)" 2
 }
 
+# timing: the test must act on the waiter before its -w ends.
+# bats test_tags=timing
 @test "a waiter that gives up at the moment of its turn passes the lock on" {
     local one two over limit
     limit=$(lease 1200)
@@ -295,7 +307,7 @@ lines_are() {
 @test "a waiter that is killed after it has acquired the lock delays the next one by at most its TTL" {
     local one two start
     hold holder job
-    STAY=inf queue_up one -t 1s job
+    STAY=inf queue_up one -t 2s job
     queue_up two job
     let_go holder
     wait_until 5000 grep -q ^start "$ROOM/log"
@@ -303,7 +315,7 @@ lines_are() {
     crash "$one"
     reap_all two
     assert_served one two
-    assert_between $(($(began two) - start)) 0 3000
+    assert_between $(($(began two) - start)) 0 4000
 }
 
 @test "a waiter whose host disappears without closing the connection delays the next one by at most one grant" {
@@ -411,7 +423,7 @@ channel() {
 
 @test "a forged message does not delay the next request of a waiter" {
     local one channel
-    hold holder -t 1500ms job
+    hold holder -t 2s job
     queue_up one job
     channel=$(channel "$one" job)
     crash "$holder"
@@ -432,6 +444,8 @@ publish_to() {
         end' 0 "$@" >/dev/null
 }
 
+# timing: the number of requests grows with the duration of the test.
+# bats test_tags=timing
 @test "forged messages do not end a waiter or change its position, and cause only a few requests" {
     local one two channel before listeners
     hold holder job

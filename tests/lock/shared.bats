@@ -63,8 +63,8 @@ load ../lib/queue
 
 @test "shared holders renew the lock beyond its TTL" {
     local a b one
-    hold a -v -s -t 1500ms job
-    hold b -v -s -t 2s job
+    hold a -v -s -t 3s job
+    hold b -v -s -t 4s job
     queue_up one -x job
     wait_until 10000 renewed a 4
     wait_until 10000 renewed b 3
@@ -236,8 +236,8 @@ one_holder_left() {
     local holder a b c writer
     hold holder -x job
     queue_up a -s job
-    STAY=inf queue_up b -s -t 1s job
-    queue_up c -s -t 1s job
+    STAY=inf queue_up b -s -t 2s job
+    queue_up c -s -t 2s job
     STAY=0 queue_up writer -x job
     crash "$a" # before its turn
     freeze "$c"

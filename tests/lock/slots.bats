@@ -276,7 +276,7 @@ witness_env() {
 
 @test "each slot is renewed beyond its TTL" {
     local a b
-    hold a -v -S 2 -t 1500ms job
+    hold a -v -S 2 -t 3s job
     hold b -v -S 2 -t 60s job
     wait_for_line "$ROOM/a.err" 'renewed the lock'
     wait_until 10000 renewed a 4

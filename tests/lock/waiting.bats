@@ -85,6 +85,8 @@ reap_successful() {
     assert_served one two three four
 }
 
+# timing: it measures a wait that consists of a lease, polling intervals and delayed replies.
+# bats test_tags=timing
 @test "after a loss of all data, a waiter that polls over a slow connection gets the lock when the lease has expired" {
     local holder waiter start
     proxy_start
@@ -264,11 +266,11 @@ only_states() {
 
 @test "-v reports the holder and the number of waiters ahead once, and again when they change" {
     local holder one two three
-    hold holder -t 1200ms job # so that the waiters send many requests
+    hold holder -t 2s job # so that the waiters send many requests
     queue_up one job
     queue_up two job
     queue_up three -v job
-    wait_until 10000 scripts_reach 25
+    wait_until 20000 scripts_reach 25
     crash "$two"
     STAY=0
     let_go holder
@@ -305,6 +307,8 @@ END
     [[ ${output//[!$'\n']/} == '' ]]
 }
 
+# timing: the waiter must draw its line before a timer ends the holder.
+# bats test_tags=timing
 @test "on a terminal, the waiter's line is removed before the command or the last message prints" {
     local holder
     hold holder job

@@ -9,7 +9,7 @@ load ../lib/gate
 
 # attempt LIMIT [OPTION]...: a run whose job fails with the status 3. Removes the delay after the failure.
 attempt() {
-    lock --unlock --force --connect-timeout 300ms job >/dev/null 2>&1 || true
+    lock --unlock --force --connect-timeout 1s job >/dev/null 2>&1 || true
     run --separate-stderr lock --once 1h --attempts "$@" job -c 'exit 3'
 }
 
@@ -38,6 +38,8 @@ attempt() {
     assert_status 75
 }
 
+# timing: the requests must fall into certain periods of --once.
+# bats test_tags=timing
 @test "a request that is delayed for longer than DUR does not begin a new scheduled time" {
     attempt 1 --once 3s
     redis_freeze
@@ -48,6 +50,8 @@ attempt() {
     assert_status 75
 }
 
+# timing: the requests must fall into certain periods of --once.
+# bats test_tags=timing
 @test "a delayed release does not use an attempt of the next scheduled time" {
     attempt 1 --once 1ms # the server has cached the scripts
     runs holder -w 1m --once 2s job

@@ -93,6 +93,8 @@ setup() {
     assert_equal "$(rcli_at s3 hget "$(state_key job)" once_request)" ''
 }
 
+# timing: five jobs must end between the start of the outage and the end of their leases.
+# bats test_tags=timing
 @test "the report ends with -w, with DUR, or after a signal; --connect-timeout and --on-error run limit it to the lease" {
     local name
     redis_start

@@ -64,6 +64,8 @@ STEPS
     assert_status 0
 }
 
+# timing: the requests must fall into certain periods of --once.
+# bats test_tags=timing
 @test "a run that is requested more than DUR after the successful one runs the command" {
     once --once 1s job
     once --once 1s job
@@ -146,9 +148,11 @@ STEPS
 # --- After a failure -----------------------------------------------------------------------------
 
 @test "after a failed run, the next waiter runs the job" {
-    spawn first lock --once 2s job -c "sleep 0.3; exit 1"
+    spawn first lock --once 2s job -c 'until [ -e "$ROOM/go" ]; do sleep 0.02; done; exit 1'
     wait_until 10000 is_held job
     spawn second lock --once 2s -w inf job -- touch "$ROOM/second"
+    wait_until 10000 queue_length_is job 1
+    touch "$ROOM/go"
     reap first
     assert_status 1
     reap_quiet second
@@ -259,6 +263,8 @@ STEPS
     assert_runs 0
 }
 
+# timing: the requests must fall into certain periods of --once.
+# bats test_tags=timing
 @test "a run whose first request is delayed for longer than DUR does nothing if the job is done" {
     proxy_start
     proxy_do next hold c2s
@@ -278,6 +284,8 @@ STEPS
     assert_equal "$(rcli hget "$(state_key job)" running)" ''
 }
 
+# timing: the requests must fall into certain periods of --once.
+# bats test_tags=timing
 @test "a run whose connection or request takes longer than DUR does nothing if the job is done" {
     # in database 1, redislock must wait for the reply to SELECT before it sends the script
     URL="unix://$SOCK?db=1" lock --once 2s job -- true
@@ -294,6 +302,8 @@ STEPS
     [[ ! -e $ROOM/ran ]]
 }
 
+# timing: the requests must fall into certain periods of --once.
+# bats test_tags=timing
 @test "if a success reaches Redis late, the next tick still runs the job" {
     proxy_start
     mkfifo "$ROOM/end"
@@ -379,7 +389,7 @@ STEPS
 @test "--status, --list and --json show the record: successes, failures, runs without a report, the last request" {
     local host
     host=$(hostname)
-    hold first --once 1h -t 1s job
+    hold first --once 1h -t 2s job
     kill -KILL "$first"
     wait_until 10000 key_absent "$(lock_key job)"
     run lock --status job
@@ -470,7 +480,7 @@ within() {
 
 @test "--status --within prints no control characters that a server sends" {
     talker_start --repeat-last 'reply -ERR bad \x1b[2J news'
-    URL=$TALKER_URL within 3 'job: unknown: .*ERR bad .x1b\[2J news' --connect-timeout 100ms job
+    URL=$TALKER_URL within 3 'job: unknown: .*ERR bad .x1b\[2J news' --connect-timeout 1s job
 }
 
 @test "--status --within asks several servers at the same time, and answers within --connect-timeout" {

@@ -12,7 +12,7 @@ setup() {
 }
 
 @test "a held lock is renewed on all servers, and still renewed if a minority of them stops" {
-    hold_all job -t 2 job
+    hold_all job -t 3 job
     wait_until 10000 renewed job 2
     redis_kill9 s1
     wait_until 15000 renewed job 5
@@ -47,6 +47,8 @@ setup() {
     refute_line_stderr 'lost'
 }
 
+# timing: a server must restart while the job runs for 2 s.
+# bats test_tags=timing
 @test "if one server returns during a run with --once and another one goes away, a majority stores the success" {
     redis_kill9 s3
     spawn job "$REDISLOCK_BIN" -u "$URLS" -t 20 --once 1m job -- sleep 2
@@ -154,6 +156,8 @@ setup() {
     free_on s3 lock:job
 }
 
+# timing: the servers must change within one interval between renewals.
+# bats test_tags=timing
 @test "a server that joins late does not replace one that loses its data at that moment" {
     redis_use s1
     proxy_start
@@ -178,6 +182,8 @@ setup() {
     free_on s2 lock:job
 }
 
+# timing: each FLUSHALL must come between two attempts to renew the lock.
+# bats test_tags=timing
 @test "a server that loses its data again and again never counts, however often it returns" {
     hold_all job -t 3 job
     # redislock must pause between its attempts, so that s3 forgets each time. It does not if s2 times out.

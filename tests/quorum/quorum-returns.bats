@@ -175,7 +175,7 @@ on_all() {
 
 @test "--min-hold does not start again on servers that have lost their data" {
     local server
-    hold_all job -t 2 --min-hold 4 job
+    hold_all job -t 3 --min-hold 4 job
     for server in s1 s2; do
         pause 1
         redis_restart "$server"

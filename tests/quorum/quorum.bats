@@ -123,13 +123,15 @@ all_free_where_alive() {
 }
 
 # redlock-py#6
+# timing: the age of a value distinguishes an attempt from a lock.
+# bats test_tags=timing
 @test "with --on-error run, the attempt of another host does not prevent the job, but its lock does" {
     local age value statuses
     servers_start 3
     redis_kill9 s2
     redis_kill9 s3
     for age in 0 10; do
-        value=redislock1:$(printf '%040d' 1):5:held:$((($(date +%s) - age) * 1000)):60000:web-9:1:1:root:job
+        value=redislock1:$(printf '%040d' 1):5:held:$(($(date +%s%3N) - age * 1000)):60000:web-9:1:1:root:job
         rcli_at s1 set lock:job "$value" >/dev/null
         run --separate-stderr quorum --on-error run --connect-timeout 0.5 job -- echo ran
         statuses+=" $status$output"
@@ -176,6 +178,8 @@ has_tried() {
     rcli_at "$1" info commandstats | grep -q '^cmdstat_evalsha\|^cmdstat_eval'
 }
 
+# timing: it measures how long the refusal takes.
+# bats test_tags=timing
 @test "if a majority holds the lock, redislock exits 75 at once and names the holder" {
     local began
     servers_start 3
@@ -287,6 +291,8 @@ has_tried() {
     ((runs >= 3)) || fail "only $runs runs in five rounds"
 }
 
+# timing: all three requests must be under way within the timeout for a server.
+# bats test_tags=timing
 @test "if each of three hosts reaches another server first, one of them still runs the job" {
     local i j urls proxies=() controls=() statuses=()
     servers_start 3
@@ -484,7 +490,7 @@ stops_between_attempts() {
     assert_equal "$(jq -r 'map(.locks | map(.name) | join("+")) | join(" ")' <<<"$output")" \
         'job+other job job+other'
     redis_kill9 s3
-    run --separate-stderr quorum --status --json --connect-timeout 0.3 job
+    run --separate-stderr quorum --status --json --connect-timeout 1s job
     assert_equal "$(jq -c 'map(.locks | map(.name)?)' <<<"$output")" '[["job"],["job"]]'
 }
 
@@ -499,17 +505,17 @@ stops_between_attempts() {
     servers_start 3
     hold_all job job
     redis_kill9 s1
-    run --separate-stderr quorum --status --connect-timeout 0.3 job
+    run --separate-stderr quorum --status --connect-timeout 1s job
     assert_status 75
     assert_one_line "$(redis_sock s1): .*refused$" # the lock works without this server
     assert_line_output '^job: held \(held on 2 servers, free on 0, unknown on 1\)$'
     redis_kill9 s2
-    run --separate-stderr quorum --status --connect-timeout 0.3 job
+    run --separate-stderr quorum --status --connect-timeout 1s job
     assert_status 69
     assert_line_output '^job: unknown \(held on 1 servers, free on 0, unknown on 2\)$'
     freeze "$job" # it would restore the lock
     redis_restart s2 # without its data
-    run --separate-stderr quorum --status --connect-timeout 0.3 job
+    run --separate-stderr quorum --status --connect-timeout 1s job
     assert_status 69
     assert_line_output '^job: unknown \(held on 1 servers, free on 1, unknown on 1\)$'
 }
@@ -550,7 +556,7 @@ stops_between_attempts() {
 
 @test "--unlock on a terminal asks once for all servers" {
     servers_start 3
-    hold_all job -t 2 job
+    hold_all job job
     run on_pty "$REDISLOCK_BIN" -u "$URLS" --unlock job <<'STEPS'
 expect [y/N]
 line y
@@ -614,6 +620,8 @@ STEPS
     assert_no_stderr
 }
 
+# timing: a reply that is delayed by 800 ms must still arrive within the timeout of an attempt.
+# bats test_tags=timing
 @test "servers that need more than half a second for each reply can be a majority" {
     local name
     servers_start 3

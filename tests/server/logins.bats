@@ -108,6 +108,8 @@ expire() {
     done
 }
 
+# timing: another run must start while the waiter verifies the node, before its timeout.
+# bats test_tags=timing
 @test "a waiter in a cluster keeps its turn while it verifies the node" {
     use_cluster
     proxy_start --tcp

@@ -109,7 +109,7 @@ refused_without() {
 @test "if redislock may not release the lock, it reports this and exits with the status of the command" {
     redis_start
     acl_user
-    as_user spawn job lock -t 1.5 job -- sh -c \
+    as_user spawn job lock -t 3 job -- sh -c \
         'echo started; until [ -e "$0" ]; do sleep 0.02; done; exit 5' "$ROOM/go"
     wait_for_line "$ROOM/job.out" started
     rcli acl setuser job -del

@@ -164,6 +164,8 @@ moved_to() {
 }
 
 # StackExchange.Redis#2264, #2074, aspnet-redis-providers#130
+# timing: the failover must end within the lease.
+# bats test_tags=timing
 @test "if the primary is demoted during a run, the job continues with the new primary" {
     sentinel_and_servers 1
     hold_with_events job -t 6 job
@@ -187,6 +189,8 @@ moved_to() {
 
 # After SENTINEL FAILOVER, the old primary still grants locks for about ten seconds, until it is demoted.
 # StackExchange.Redis#2264, #2074, aspnet-redis-providers#130
+# timing: the job must move within its lease, and before the sentinel demotes the old primary.
+# bats test_tags=timing
 @test "after SENTINEL FAILOVER, the job moves to the new primary before the old one is demoted" {
     sentinel_and_servers 1
     hold_with_events job -t 3 job
@@ -229,6 +233,8 @@ moved_to() {
     assert_status 0
 }
 
+# timing: the timeout for a silent sentinel uses a part of a lease of 3 s.
+# bats test_tags=timing
 @test "unreachable, silent and outdated sentinels do not move a running job away from its primary" {
     local reply
     sentinel_and_servers 1
@@ -377,6 +383,7 @@ promote_replica() {
 @test "a failover that is shorter than the lease does not cause a message" {
     sentinel_and_servers 1
     hold_with_events job -t 20 job
+    wait_until 5000 holds_on replica1 lock:job
     redis_kill9 master
     wait_until 60000 moved_to replica1
     redis_use replica1

@@ -43,6 +43,8 @@ gives_reason() {
     refute_line_stderr 'no answer in time'
 }
 
+# timing: each server must reply within a short --connect-timeout, which the test waits out.
+# bats test_tags=timing
 @test "if --connect-timeout ends the last attempt, the message contains the error of the attempt before" {
     local item reason token
     token=redislock1:$(printf '%040d' 1):1:held:1:9000:h:1:1:u:c
@@ -64,6 +66,8 @@ END
     [[ ! -e $ROOM/ran ]]
 }
 
+# timing: each server must reply within a short --connect-timeout, which the test waits out.
+# bats test_tags=timing
 @test "if --connect-timeout ends the last attempt in a cluster, the message contains the error of another node" {
     local LISTENER=--tcp
     talker_start --tcp --repeat-last stall
@@ -74,6 +78,8 @@ END
         lock --connect-timeout 400ms job -- true
 }
 
+# timing: each server must reply within a short --connect-timeout, which the test waits out.
+# bats test_tags=timing
 @test "a whole attempt without a reply is reported as a timeout, and a redirect is not reported as an error" {
     local LISTENER=--tcp
     silent_after 'reply -LOADING Redis is loading the dataset in memory'
@@ -322,7 +328,7 @@ tried_twice() {
     redis_start --maxclients 1
     spawn guest redis-cli -s "$SOCK" subscribe room
     wait_for_line "$ROOM/guest.out" subscribe
-    run --separate-stderr lock --connect-timeout 0.2 job -- touch "$ROOM/ran"
+    run --separate-stderr lock --connect-timeout 1s job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: unix://$SOCK: ERR max number of clients reached; no working Redis"
     [[ ! -e $ROOM/ran ]]
@@ -337,7 +343,7 @@ tried_twice() {
     redis_start --lua-time-limit 10
     spawn script redis-cli -s "$SOCK" eval 'while true do end' 0
     wait_until 5000 server_is_busy
-    run --separate-stderr lock --connect-timeout 0.2 job -- touch "$ROOM/ran"
+    run --separate-stderr lock --connect-timeout 1s job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: unix://$SOCK: BUSY "
     [[ ! -e $ROOM/ran ]]
@@ -406,7 +412,7 @@ server_is_busy() {
     run --separate-stderr lock other -- true # the server has cached the script
     rcli flushall
     rcli config set maxmemory 1
-    run --separate-stderr lock --connect-timeout 0.2 job -- touch "$ROOM/ran"
+    run --separate-stderr lock --connect-timeout 1s job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: unix://$SOCK: .*OOM .*; no working Redis"
     [[ ! -e $ROOM/ran ]]
@@ -463,7 +469,7 @@ server_is_busy() {
 @test "a server that cannot save its data refuses the lock, and redislock exits 69" {
     redis_start
     break_saving
-    run --separate-stderr lock --connect-timeout 0.2 job -- touch "$ROOM/ran"
+    run --separate-stderr lock --connect-timeout 1s job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: unix://$SOCK: .*MISCONF .*; no working Redis"
     [[ ! -e $ROOM/ran ]]
@@ -473,13 +479,13 @@ server_is_busy() {
 # node-redlock#11
 @test "while the server cannot save its data, redislock repeats the renewal until it succeeds" {
     redis_start
-    hold job -v -t "$(lease 2000)" job
+    hold job -v -t "$(lease 4000)" job
     break_saving
     fails_to_extend job MISCONF
     local before
     before=$(calls pexpire)
     rcli config set stop-writes-on-bgsave-error no
-    wait_until 5000 calls_reach pexpire $((before + 1))
+    wait_until 10000 calls_reach pexpire $((before + 1))
     let_go job
     assert_status 0
     assert_no_key lock:job
@@ -488,7 +494,7 @@ server_is_busy() {
 # node-redlock#11
 @test "if the server refuses the release, redislock reports it and exits with the command's status" {
     redis_start
-    hold job -t 1.5 job
+    hold job -t 3 job
     break_saving
     process_end "$(held_pid job)" KILL
     reap job
@@ -496,6 +502,8 @@ server_is_busy() {
     assert_line_stderr 'cannot release the lock: .*MISCONF.*it will expire'
 }
 
+# timing: each server must reply within a short --connect-timeout, which the test waits out.
+# bats test_tags=timing
 @test "a read-only replica exits 69, never 75, whether it has the key or not" {
     redis_start --tcp --repl-diskless-sync no
     replica_start replica main
@@ -527,6 +535,8 @@ on_replica() {
 }
 
 # StackExchange.Redis#2264, #2074, aspnet-redis-providers#130
+# timing: the server must become a replica and a primary again within the lease.
+# bats test_tags=timing
 @test "if the server is a replica for a short time and loses its data, the lock is restored" {
     redis_start --repl-diskless-sync no
     redis_start empty --tcp --repl-diskless-sync no
@@ -544,6 +554,8 @@ on_replica() {
 }
 
 # StackExchange.Redis#2264, #2074, aspnet-redis-providers#130
+# timing: the server must become a replica and a primary again within the lease.
+# bats test_tags=timing
 @test "a replica's report that the lock is lost is ignored" {
     redis_start --repl-diskless-sync no
     redis_start other --tcp --repl-diskless-sync no

@@ -318,7 +318,7 @@ listens() {
     assert_status 69
     assert_one_line 'no working Redis'
     talker_start --tcp --repeat-last 'last \x15\x03\x03\x00\x02\x02\x46'
-    URL=$TALKER_URL run --separate-stderr lock --connect-timeout 0.3 job -- true
+    URL=$TALKER_URL run --separate-stderr lock job -- true
     assert_status 76
     assert_one_line 'expects TLS; use rediss://'
 }
@@ -329,7 +329,7 @@ listens() {
     # Whatever even number of bytes was read before, the next part starts like an alert.
     talker_start --tcp --repeat-last \
         "raw *7\r\n\$4\r\nHELD\r\n\$8193\r\nx$pairs\r\n:60000\r\n:-1\r\n:1\r\n:0\r\n:0\r\n"
-    URL=$TALKER_URL run --separate-stderr lock --connect-timeout 0.3 job -- true
+    URL=$TALKER_URL run --separate-stderr lock job -- true
     assert_status 75
     assert_one_line 'held by another program'
 }
@@ -417,7 +417,7 @@ PY
 }
 
 @test "with TLS, a held lock is renewed, waited for and given to the next waiter" {
-    URL=rediss://localhost:$PORT hold_with_events holder -t 1.5 handed
+    URL=rediss://localhost:$PORT hold_with_events holder -t 3 handed
     run --separate-stderr secure handed -- true
     assert_status 75
     assert_one_line 'held by'

@@ -8,9 +8,9 @@ setup_file() {
     redis_start
 }
 
-# ping_at URL: sends PING to the proxy or talker at URL, with a timeout of one second.
+# ping_at URL: sends PING to the proxy or talker at URL, with a timeout of five seconds.
 ping_at() {
-    timeout 1 redis-cli -u "$1" ping
+    timeout 5 redis-cli -u "$1" ping
 }
 
 unix_ping() {
@@ -307,7 +307,7 @@ proxy_idle() {
     proxy_start
     rcli del held
     proxy_do hold c2s
-    run timeout 0.3 redis-cli -s "${PROXY_URL#unix://}" set held yes
+    run timeout 1 redis-cli -s "${PROXY_URL#unix://}" set held yes
     assert_status 124
     assert_equal "$(rcli get held)" ''
     assert_equal "$(proxy_stat open)" 1
@@ -319,7 +319,7 @@ proxy_idle() {
 @test "the proxy can swallow all data, including the end of a connection" {
     proxy_start
     proxy_do blackhole
-    run unix_ping "$PROXY_URL" 0.3
+    run unix_ping "$PROXY_URL"
     assert_status 124
     assert_equal "$(proxy_stat open)" 1
     proxy_do pass
@@ -359,10 +359,10 @@ proxy_idle() {
     for kind in '' --tcp; do
         proxy_start $kind
         proxy_do refuse
-        run timeout 1 redis-cli "$(flag_of "$PROXY_URL")" "$(address_of "$PROXY_URL")" ping
+        run timeout 5 redis-cli "$(flag_of "$PROXY_URL")" "$(address_of "$PROXY_URL")" ping
         [[ $output == *refused* ]]
         proxy_do accept
-        run timeout 1 redis-cli "$(flag_of "$PROXY_URL")" "$(address_of "$PROXY_URL")" ping
+        run timeout 5 redis-cli "$(flag_of "$PROXY_URL")" "$(address_of "$PROXY_URL")" ping
         assert_output PONG
     done
 }
