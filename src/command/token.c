@@ -114,12 +114,7 @@ int command_extend(const struct config *config)
     if (lock == NULL)
         return STATUS_USAGE;
     struct deadline deadline = {clock_boot_ms() + config->connect_timeout_ms, -1};
-    struct pause pause = PAUSE_START;
-    enum lock_result result;
-    do {
-        struct deadline attempt = pause_next_attempt(&pause, lock_time_limit(lock, 0), &deadline);
-        result = lock_renew(lock, &attempt);
-    } while (result == LOCK_UNAVAILABLE && pause_wait(&pause, &deadline) == NO_FAILURE);
+    enum lock_result result = lock_extend(lock, &deadline);
     return finish(config, lock, result, "extended");
 }
 

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/failure.h"
 #include "lock/holder.h"
-#include "lock/known_holder.h"
+#include "lock/missing_holder.h"
 #include "lock/lease.h"
 #include "lock/state.h"
 #include "redis/server.h"
@@ -46,15 +46,18 @@ struct lock_settings {
 
 enum lock_result {
     LOCK_OK,
-    LOCK_RESTORED,    /* the same, but the key was missing */
-    LOCK_HELD,        /* another run holds the lock, or it is paused: see `blocker` */
-    LOCK_DONE,        /* with --once: another run has done the job: see `success` */
-    LOCK_EXHAUSTED,   /* with --attempts: the job must not start again: see `attempt.number` */
-    LOCK_OTHER_SLOTS, /* the others use another number of slots: see `blocker.slots` */
-    LOCK_DELETED,     /* the key is missing */
-    LOCK_TAKEN,       /* another holder has the lock: see `blocker` */
-    LOCK_UNAVAILABLE, /* no working server at the moment: see `failure` and `why` */
-    LOCK_FAILED       /* trying again does not help, or FAILURE_INTERRUPTED: see `failure`, `why` */
+    LOCK_RESTORED,         /* the same, but the key was missing */
+    LOCK_HELD,             /* another run holds the lock, or it is paused: see `blocker` */
+    LOCK_DONE,             /* with --once: another run has done the job: see `success` */
+    LOCK_EXHAUSTED,        /* with --attempts: the job must not start again: see `attempt.number` */
+    LOCK_OTHER_SLOTS,      /* the others use another number of slots: see `blocker.slots` */
+    LOCK_HEAD_START,       /* only inside lock/: the key is missing, but its holder may return */
+    LOCK_DELETED,          /* our key is missing */
+    LOCK_NEVER_HELD,       /* this server of a quorum has not granted us the lock */
+    LOCK_SUCCESS_REJECTED, /* by a quorum, because another run may have held the lock */
+    LOCK_TAKEN,            /* another holder has the lock: see `blocker` */
+    LOCK_UNAVAILABLE,      /* no working server at the moment: see `failure` and `why` */
+    LOCK_FAILED /* trying again does not help, or FAILURE_INTERRUPTED: see `failure`, `why` */
 };
 
 /* The holder of the lock, or one of several. If a paused lock has none, it is the pause. */
@@ -109,13 +112,12 @@ struct lock {
     char warning[512]; /* names the servers of a quorum that are replicas by mistake; "": none */
 
     /* Only for lock/ */
-    enum token_state state;
-    int64_t acquired_ms;  /* when the run got the lock */
-    bool saw_outage;      /* since the last answer to ACQUIRE */
-    bool needs_repair;    /* a server of the quorum lacks the lock */
-    const char *polling;  /* why a waiter polls; NULL: the server wakes it */
-    int64_t queue_number; /* 0: none yet */
-    struct known_holder known;
+    enum token_state state; /* on one server; only server_lock.c changes it */
+    int64_t acquired_ms;    /* when the run got the lock */
+    bool needs_repair;      /* a server of the quorum lacks the lock */
+    const char *polling;    /* why a waiter polls; NULL: the server wakes it */
+    int64_t queue_number;   /* 0: none yet */
+    struct missing_holder missing;
 };
 
 /* Informs the caller during a long call. */
@@ -142,10 +144,22 @@ struct lock_run_record {
     bool succeeded;      /* with --once: the job is done */
 };
 
+/* Returns false if the request has failed. */
+static inline bool lock_is_answered(enum lock_result result)
+{
+    return result != LOCK_UNAVAILABLE && result != LOCK_FAILED;
+}
+
+/* Returns true if a holder's request has found neither its own key nor another holder to report. */
+static inline bool lock_is_missing(enum lock_result result)
+{
+    return result == LOCK_DELETED || result == LOCK_NEVER_HELD || result == LOCK_SUCCESS_REJECTED;
+}
+
 /* Returns true if the result of a holder's request means that it has lost the lock. */
 static inline bool lock_is_lost(const struct lock *lock, enum lock_result result)
 {
-    return result == LOCK_DELETED || result == LOCK_TAKEN ||
+    return lock_is_missing(result) || result == LOCK_TAKEN ||
            (result == LOCK_FAILED && lock->failure == FAILURE_NOT_A_LOCK);
 }
 
@@ -170,7 +184,7 @@ struct lock_functions {
     void (*close)(struct lock *lock);
     /*
      * Acquires the lock. After any other result, repeat or cancel it. Unless `head_start_ms` is 0,
-     * returns LOCK_DELETED instead if the lock is missing or expires within this time.
+     * returns LOCK_HEAD_START instead if the lock is missing or expires within this time.
      */
     enum lock_result (*acquire)(struct lock *lock, enum acquire_mode mode, int64_t head_start_ms,
                                 const struct deadline *deadline);

@@ -56,6 +56,9 @@ enum lock_result lock_wait(struct lock *lock, const struct lock_progress *progre
  */
 enum lock_result lock_renew(struct lock *lock, const struct deadline *deadline);
 
+/* Renews the lock for --extend. If no server works, tries again until the deadline. */
+enum lock_result lock_extend(struct lock *lock, const struct deadline *deadline);
+
 /* Returns when the next renewal is due. That is soon if a server of a quorum lacks the lock. */
 int64_t lock_renew_at(const struct lock *lock);
 
@@ -70,8 +73,8 @@ int lock_watch(const struct lock *lock, struct pollfd sockets[LOCK_SERVERS_MAX])
  * does not apply.
  *
  * Tries again until the deadline, but not longer than the lease is valid, or for a success until
- * settings->report_until_ms. A signal can only end the pauses and the later attempts. Returns
- * LOCK_DELETED or LOCK_TAKEN if the lock was lost before.
+ * settings->report_until_ms. A signal can only end the pauses and the later attempts. If the lock was
+ * lost before, lock_is_lost is true for the result.
  */
 enum lock_result lock_release(struct lock *lock, const struct lock_run_record *record,
                               const struct lock_progress *progress,

@@ -1,0 +1,67 @@
+/*
+ * Answers one question for a run that wants the lock: if the key is missing, may its holder still be
+ * running? ACQUIRE receives the answer, and compares it with the record on the server.
+ *
+ * - The known holder: a waiter has seen an exclusive holder on this server. If its key disappears
+ *   without a release, the waiter does not acquire the lock until that lease is over.
+ * - The head start: after an outage, any holder gets a moment to restore its key or to report its
+ *   success. A quorum has one head start for all servers.
+ *
+ * Times that end with _server_ms are by the server's clock, the others by clock_boot_ms.
+ */
+#ifndef REDISLOCK_LOCK_MISSING_HOLDER_H
+#define REDISLOCK_LOCK_MISSING_HOLDER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "lock/holder.h"
+
+/* Zero: there is none. */
+struct known_holder {
+    int64_t fence;
+    int64_t mark; /* with which ACQUIRE recognizes its release */
+    int64_t ttl_ms;
+    int64_t until_ms;  /* the end of its lease */
+    int64_t expiry_ms; /* of its key, at the earliest */
+    int64_t expiry_server_ms;
+    bool may_renew; /* until_ms does not include the renewals that we have not seen */
+};
+
+/* Starts as zero. */
+struct missing_holder {
+    struct known_holder known;
+    bool saw_outage; /* since the last answer to ACQUIRE */
+};
+
+/* --- Events --- */
+
+/* Call this if the request of `sent_ms` has found a holder whose key expires in `left_ms`. */
+void missing_holder_seen(struct missing_holder *missing, const struct holder *holder, int64_t mark,
+                         int64_t left_ms, int64_t sent_ms, int64_t now_server_ms);
+
+/* Call this if the key of the known holder is missing although it has not released the lock. */
+void missing_holder_not_found(struct missing_holder *missing, int64_t now_server_ms);
+
+/* Call this if the server has not worked since `since_ms`. */
+void missing_holder_unreachable(struct missing_holder *missing, int64_t since_ms);
+
+/* Call this after each attempt to acquire the lock, which includes its head start. */
+void missing_holder_end_attempt(struct missing_holder *missing, bool was_answered);
+
+/* --- Answers --- */
+
+/* Returns the rest of the known holder's lease, or 0. */
+int64_t missing_holder_left_ms(const struct missing_holder *missing);
+
+/* Returns when to find out whether the known holder has renewed the lock, or CLOCK_NEVER. */
+int64_t missing_holder_check_at(const struct missing_holder *missing);
+
+/*
+ * Returns how long the next attempt leaves a missing lock to its holder, or 0. `awaits_success`:
+ * this run has --once, and has found the lock held.
+ */
+int64_t missing_holder_head_start_ms(const struct missing_holder *missing, int64_t ttl_ms,
+                                     bool awaits_success);
+
+#endif
