@@ -1,5 +1,5 @@
 /*
- * One job with --once and -w during an outage of its server, as in src/lock/known_holder.c, src/lock/lock.c and
+ * One job with --once and -w during an outage of its server, as in src/lock/missing_holder.c, src/lock/lock.c and
  * src/job/members.c. The holder runs a shell script with a program. The other run may start at any moment.
  * README.md describes what is omitted.
  *

@@ -195,7 +195,7 @@ end:
             faults++; reply[m] = SILENT; \
             printf("client %d: RENEW to server %d is lost\n", me, m) }; goto renewed }
 
-/* rejoin_member of quorum.c: ACQUIRE, then CONFIRM. */
+/* rejoin_voter of quorum.c: ACQUIRE, then CONFIRM. */
 #ifdef BREAK_JOIN_ALONE
 #define joins(m) (counted || value[m] == 0)
 #define trial counted
