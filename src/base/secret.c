@@ -20,6 +20,11 @@ struct copy {
 static pthread_mutex_t copies_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct copy *copies;
 
+bool secret_init(void)
+{
+    return sodium_init() >= 0;
+}
+
 bool secret_set(struct secret *secret, const char *bytes, size_t length)
 {
     struct copy *copy = malloc(sizeof(*copy) + length + 1);
@@ -75,7 +80,6 @@ void secret_wipe_bytes(void *bytes, size_t length)
     sodium_memzero(bytes, length);
 }
 
-/* libsodium opens its source of random bytes at the first call, so sodium_init is not necessary. */
 void token_make(char token[TOKEN_LENGTH + 1])
 {
     unsigned char bytes[TOKEN_BYTES];
@@ -86,13 +90,4 @@ void token_make(char token[TOKEN_LENGTH + 1])
 uint32_t random_below(uint32_t bound)
 {
     return randombytes_uniform(bound);
-}
-
-/*
- * libsodium calls this to end the process, for example if there are no random bytes. Its own version
- * is in the file of sodium_init, which would link all ciphers: 170 kB, and 7% of a run's memory.
- */
-__attribute__((weak)) void sodium_misuse(void)
-{
-    __builtin_trap();
 }

@@ -19,6 +19,9 @@ struct secret {
 
 #define SECRET_NONE ((struct secret){NULL, 0})
 
+/* Initialises libsodium. Call it before the other functions. Returns false on failure. */
+bool secret_init(void);
+
 /*
  * Replaces `secret` with a copy of `length` bytes. Returns false if memory runs out; `secret` is
  * then unchanged.
