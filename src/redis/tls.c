@@ -92,3 +92,13 @@ const struct tls_module *tls_load(struct text *why)
 }
 
 #endif
+
+void tls_preload(const struct url *urls, size_t count)
+{
+    char storage[1];
+    struct text ignored = TEXT_OVER(storage);
+    for (size_t i = 0; i < count; i++) {
+        if (urls[i].tls)
+            (void)tls_load(&ignored);
+    }
+}

@@ -56,4 +56,10 @@ struct tls_module {
 /* Returns the module, and loads it if necessary. Returns NULL if it cannot be loaded. */
 const struct tls_module *tls_load(struct text *why);
 
+/*
+ * Loads the module if one of the URLs needs it. Call this before a long wait, during which an upgrade
+ * could replace the file. A failure is reported later, by tls_load.
+ */
+void tls_preload(const struct url *urls, size_t count);
+
 #endif

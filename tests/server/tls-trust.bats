@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Without --cacert, redislock trusts the same servers as OpenSSL does with its default paths.
+# With SSL_CERT_FILE and SSL_CERT_DIR, redislock trusts the same servers as OpenSSL does.
 
 load ../lib/common
 load ../lib/locks
@@ -8,7 +8,7 @@ load ../lib/servers
 setup_file() {
     common_setup_file
     export CERTS=$FILE_ROOM/certs
-    mkdir -p "$CERTS"/{empty,hashed,twin}
+    mkdir -p "$CERTS"/{empty,hashed,intermediate,twin}
     authority ca
     authority stranger
     CERTS=$CERTS/twin authority ca # the same name with another key
@@ -17,10 +17,13 @@ setup_file() {
     certificate deep middle IP:127.0.0.1
     self_signed alone IP:127.0.0.1
     cp "$CERTS/ca.crt" "$CERTS/hashed"
-    openssl rehash "$CERTS/hashed"
+    cp "$CERTS/middle.crt" "$CERTS/intermediate"
+    openssl rehash "$CERTS/hashed" "$CERTS/intermediate"
     tls_start good good
     tls_start deep deep
     tls_start alone alone
+    cat "$CERTS/deep.crt" "$CERTS/middle.crt" >"$CERTS/chain.crt"
+    tls_start chain deep --tls-cert-file "$CERTS/chain.crt"
 }
 
 setup() {
@@ -52,9 +55,15 @@ exits() {
     exits 77 deep empty ca.crt
     exits 77 deep empty middle.crt
     exits 0 deep hashed middle.crt
+    exits 0 deep intermediate ca.crt
     exits 0 deep empty ca.crt middle.crt
     tls_start strict good --tls-auth-clients yes
     URL=rediss://127.0.0.1:$(tls_port strict) lock --cert deep.crt --key deep.key job -- true
+}
+
+@test "a server can send its intermediate certificate" {
+    exits 0 chain empty ca.crt
+    exits 77 chain empty stranger.crt
 }
 
 @test "the name of an authority is not enough, and two can have the same name" {

@@ -502,6 +502,16 @@ needs_module() {
     assert_one_line 'belongs to another version'
 }
 
+@test "the TLS module is loaded before --jitter, during which an upgrade could replace it" {
+    needs_module
+    module_at "$ROOM"
+    spawn delayed "$ROOM/redislock" -u "rediss://localhost:$PORT" --jitter 24h job -- true
+    wait_until 10000 test -e "$ROOM/loaded"
+    kill -TERM "$delayed"
+    reap delayed
+    assert_status 143
+}
+
 # module_at DIRECTORY: copies the program there, and adds a module that creates $ROOM/loaded when it is loaded.
 module_at() {
     printf '%s\n' '#include <fcntl.h>' 'struct { int version; } redislock_tls_module = {999};' \
