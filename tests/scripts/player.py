@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import functools
 import json
+import subprocess
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Sequence
@@ -19,6 +20,7 @@ sys.path.append(str(HERE.parent / "sweep"))
 import resp  # noqa: E402
 from server import ACL, CLUSTER_PORT, PASSWORD, PORT, SETTINGS, USER, Server  # noqa: E402
 
+SOURCE = HERE.parents[1] / "src/lua"
 SLOWDOWN = 100_000  # expiries are exact if a row takes less than 100 s
 CLOCK = f"local NOW, SLOWDOWN = {NOW}, {SLOWDOWN}\n" + (HERE / "clock.lua").read_text()
 DUMP = f"local SLOWDOWN = {SLOWDOWN}\n" + (HERE / "dump.lua").read_text()
@@ -27,6 +29,13 @@ NAMES = {key: name for name, key in KEYS.items()}
 
 Command = Sequence[Any]
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+def build(folder: Path) -> dict[str, str]:
+    with tempfile.TemporaryDirectory() as output:
+        if subprocess.run([SOURCE / "embed", folder, output]).returncode != 0:
+            sys.exit(2)
+        return {path.stem: path.read_text() for path in Path(output).glob("*.lua")}
 
 
 def send(streams: Streams, *commands: Command) -> None:

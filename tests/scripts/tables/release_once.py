@@ -2,7 +2,8 @@
 
 from adapter import GONE, OK, release
 from stored import (ANN, BOB, CLAIM_TIME, DAY, EVE, HOUR, LATER, MINUTE, NOW, NO_LOCK, OTHER, PAST, SECOND, TTL, US,
-                    YESTERDAY, data, go, granted_to, lock, reported, running_once, success, waiting, watch, written)
+                    YESTERDAY, data, go, granted_to, lock, reported, running_once, started, success, waiting, watch,
+                    written)
 from table import row
 
 DURATION = NOW - US.start
@@ -103,3 +104,13 @@ for end, failures in (NOW, 1), (NOW + 1, 0):
         given=running_once(US) | NO_LOCK | data(fence=LATER.fence, once_end=end, failures=0),
         send=release(US, "failed", status=3, once=HOUR), reply=GONE,
         then=FAILED | data(failures=failures, losses=1))
+
+# --- Any run ------------------------------------------------------------------------------------------
+
+for step in range(1, 21):
+    run = started(f"web{step}", DURATION + step)
+
+    row(f"a success is stored whatever its token, fencing token and times are ({step})",
+        given=running_once(run),
+        send=release(run, "succeeded", duration=step, once=HOUR), reply=OK,
+        then=NO_LOCK | reported(run, step) | success(run, run.start, step) | data(running="", last_plain=0))
