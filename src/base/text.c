@@ -14,11 +14,35 @@ struct text text_over(char *storage, size_t capacity)
     return (struct text){.at = storage, .length = 0, .capacity = capacity, .cut = false};
 }
 
+static bool continues_character(char byte)
+{
+    return (byte & 0xc0) == 0x80;
+}
+
+static size_t character_length(char first_byte)
+{
+    unsigned lead = (unsigned char)first_byte;
+    return lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+}
+
+size_t text_whole_length(const char *bytes, size_t length)
+{
+    for (size_t part = 1; part < 4 && part <= length; part++)
+        if (!continues_character(bytes[length - part]))
+            return character_length(bytes[length - part]) > part ? length - part : length;
+    return length;
+}
+
+int text_cut_length(const char *bytes, size_t length, size_t most)
+{
+    return (int)(length <= most ? length : text_whole_length(bytes, most));
+}
+
 void text_add_bytes(struct text *text, const char *bytes, size_t length)
 {
     size_t room = text->capacity - 1 - text->length;
     if (length > room) {
-        length = room;
+        length = text_whole_length(bytes, room);
         text->cut = true;
     }
     if (length > 0) {
@@ -63,10 +87,13 @@ void text_addf(struct text *text, const char *format, ...)
 void text_addv(struct text *text, const char *format, va_list arguments)
 {
     size_t space = text->capacity - text->length;
-    int written = vsnprintf(text->at + text->length, space, format, arguments);
-    if (written < 0 || (size_t)written >= space)
+    char *end = text->at + text->length;
+    int written = vsnprintf(end, space, format, arguments);
+    if (written < 0 || (size_t)written >= space) {
+        end[text_whole_length(end, strlen(end))] = '\0';
         text->cut = true;
-    text->length += strlen(text->at + text->length);
+    }
+    text->length += strlen(end);
 }
 
 /*
@@ -77,12 +104,12 @@ static size_t decode_utf8(const char *bytes, unsigned *code)
 {
     static const unsigned least[] = {0, 0, 0x80, 0x800, 0x10000}; /* the smallest code by length */
     unsigned lead = (unsigned char)bytes[0];
-    size_t length = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-    if ((lead & 0xc0) == 0x80)
+    size_t length = character_length(bytes[0]);
+    if (continues_character(bytes[0]))
         return 0;
     *code = lead & (0xffU >> length);
     for (size_t i = 1; i < length; i++) {
-        if ((bytes[i] & 0xc0) != 0x80)
+        if (!continues_character(bytes[i]))
             return 0;
         *code = *code << 6 | (bytes[i] & 0x3f);
     }

@@ -6,7 +6,8 @@
  *     text_addf(&path, "/proc/%d/stat", pid);
  *     open(path.at, ...);
  *
- * The string always ends with a NUL. What does not fit is left out, and `cut` is set.
+ * The string always ends with a NUL. What does not fit is left out, and `cut` is set. The
+ * cut is between two UTF-8 characters.
  */
 #ifndef REDISLOCK_BASE_TEXT_H
 #define REDISLOCK_BASE_TEXT_H
@@ -65,6 +66,12 @@ void text_add_timestamp(struct text *text, int64_t wall_ms);
 
 /* Adds a duration as 850ms, 12s, 3m12s, 2h05m or 4d03h. */
 void text_add_duration(struct text *text, int64_t duration_ms);
+
+/* Returns the length of a text that was cut, without the part of a UTF-8 character at its end. */
+size_t text_whole_length(const char *bytes, size_t length);
+
+/* Returns the length of a text after a cut to at most `most` bytes, as a precision for "%.*s". */
+int text_cut_length(const char *bytes, size_t length, size_t most);
 
 /*
  * Returns how many bytes of UTF-8 text fit into `width` columns. `*used` is the number of columns

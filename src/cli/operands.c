@@ -62,8 +62,9 @@ static bool read_option_after_name(struct config *config, char **words, struct t
 
         text_addf(
             why,
-            "put '%.*s' before the lock's name '%.60s', or -- before a COMMAND that begins with -",
-            length < 60 ? (int)length : 60, word, config->name);
+            "put '%.*s' before the lock's name '%.*s', or -- before a COMMAND that begins with -",
+            text_cut_length(word, length, 60), word,
+            text_cut_length(config->name, strlen(config->name), 60), config->name);
         return false;
     }
     if (words[1] != NULL)
@@ -88,7 +89,8 @@ static bool read_command(struct config *config, char **words, char *shell_line, 
     if (shell_line != NULL)
         return words[0] == NULL ? set_shell_command(config, shell_line) : fail(why, both);
     if (words[0] == NULL) {
-        text_addf(why, "COMMAND is missing after the lock's name '%.60s'" TRY_HELP, config->name);
+        text_addf(why, "COMMAND is missing after the lock's name '%.*s'" TRY_HELP,
+                  text_cut_length(config->name, strlen(config->name), 60), config->name);
         return false;
     }
     config->command = words;

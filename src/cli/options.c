@@ -273,7 +273,7 @@ bool option_add_misuse(struct text *message, const char *name, unsigned flag)
     size_t length = strcspn(name, "=");
     const char *typographic = text_find_typographic(name, length);
     char variable[OPTION_VARIABLE_MAX];
-    text_addf(message, "'%.*s' ", length < 60 ? (int)length : 60, name);
+    text_addf(message, "'%.*s' ", text_cut_length(name, length, 60), name);
     if (option != NULL) {
         text_addf(message, "cannot be set here; use --%s instead", option->name);
     } else if (typographic != NULL) {

@@ -38,7 +38,8 @@ __attribute__((format(printf, 2, 3))) static enum exit_status refuse(const struc
     else
         text_addf(&message, "%s: ", from->source == SOURCE_FALLBACK ? from->name : variable);
     if (setting->value != NULL)
-        text_addf(&message, "'%.200s' ", setting->value);
+        text_addf(&message, "'%.*s' ", text_cut_length(setting->value, strlen(setting->value), 200),
+                  setting->value);
     va_start(arguments, format);
     text_addv(&message, format, arguments);
     va_end(arguments);

@@ -62,7 +62,12 @@ static bool read_word(struct span field, char word[HOLDER_FIELD_MAX + 1])
 
 bool holder_read_word(const char *at, size_t length, char word[HOLDER_FIELD_MAX + 1])
 {
-    return read_word((struct span){at, length}, word);
+    if (!read_word((struct span){at, length}, word))
+        return false;
+    /* the scripts of all versions cut the encoded program, and compare the results */
+    if (length > WORD_MAX - strlen("%XX"))
+        word[text_whole_length(word, strlen(word))] = '\0';
+    return true;
 }
 
 static bool read_token(struct span field, struct holder *holder)
@@ -182,7 +187,9 @@ static void add_tail(struct text *text, const struct holder *holder)
         if (words[i] == NULL)
             text_add_int(text, holder->pid);
         else
-            text_add_encoded(text, words[i], strnlen(words[i], WORD_MAX), is_plain);
+            text_add_encoded(text, words[i],
+                             (size_t)text_cut_length(words[i], strlen(words[i]), WORD_MAX),
+                             is_plain);
     }
 }
 

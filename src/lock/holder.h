@@ -50,7 +50,7 @@ struct holder {
 /* Parses a value. If it belongs to another program, all fields are 0. */
 void holder_parse(const char *value, size_t length, struct holder *holder);
 
-/* Decodes one text field. Returns false if it is not valid. */
+/* Decodes one text field, which a script may have cut. Returns false if it is not valid. */
 bool holder_read_word(const char *at, size_t length, char word[HOLDER_FIELD_MAX + 1]);
 
 /*
