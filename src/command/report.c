@@ -210,6 +210,16 @@ int report_exhausted(const struct config *config, int64_t attempts)
     return config->conflict_status;
 }
 
+/* Another host may start the same job through another program, such as nice(1). */
+static bool seems_another_job(const struct config *config, const struct lock_success *success)
+{
+    char host[HOLDER_FIELD_MAX + 1];
+    if (success->other_once_ms <= 0)
+        return false;
+    holder_read_host(host);
+    return success->other_once_ms != config->once_ms || strcmp(success->host, host) == 0;
+}
+
 void report_done(const struct config *config, const struct lock_success *success)
 {
     int64_t ended_ago_ms = clock_boot_ms() - success->ended_ms;
@@ -231,10 +241,12 @@ void report_done(const struct config *config, const struct lock_success *success
     if (!by_hand)
         event_int(&event, "duration_ms", success->duration_ms);
     event_send(&event);
-    if (success->other_once_ms > 0) {
+    if (seems_another_job(config, success)) {
         text_addf(&text, "; but that was '%s' with --once ", success->other_program);
         text_add_duration(&text, success->other_once_ms);
-        log_warning("skipping this run: %s; give each job a name of its own", text.at);
+        log_warning("skipping this run: %s; if it is the same job, use the same line everywhere; "
+                    "otherwise, give each job a name of its own",
+                    text.at);
     } else if (is_on_terminal(config)) {
         log_notice("%s", text.at);
     } else {

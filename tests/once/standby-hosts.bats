@@ -67,3 +67,13 @@ hours_pass() {
     assert_line_output 'and [0-9]+ more$'
     assert_equal "$(lock --status -v job | grep -oE 'web-[0-9]+ \(' | wc -l)" 20
 }
+
+@test "another program is only suspect on the host that has succeeded, but another DUR on any host" {
+    lock --once 1h job -- nice true
+    run -0 from web-2 --once 1h
+    assert_no_output
+    run -0 --separate-stderr lock --once 1h job -- true
+    assert_one_line "that was 'nice' .*use the same line everywhere; otherwise, give each job a name of its own"
+    run -0 --separate-stderr from web-2 --once 2h
+    assert_one_line 'with --once 1h00m'
+}
