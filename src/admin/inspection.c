@@ -108,13 +108,14 @@ static bool is_open(const struct member *member)
     return member->inspection.inspector != NULL && member->inspection.state != NULL;
 }
 
-static void open_member(struct member *member, const struct config *config, const struct url *url,
+static void open_member(struct member *member, const struct config *config, size_t index,
                         void *context)
 {
-    const struct server_settings server = session_server(config, url);
+    const struct server_settings server = session_server(config, &config->servers[index]);
     const struct lock_progress progress = {.unavailable = report_unavailable, .context = member};
     member->inspection = (struct inspection){
         .config = config,
+        .index = index,
         .inspector = inspect_open(&server, config->prefix, &progress),
         .state = malloc(sizeof(struct lock_state)),
         .context = context,
@@ -163,22 +164,22 @@ static void print_server(const struct config *config, size_t index)
     output_text(&line);
 }
 
-struct tally inspection_servers(const struct config *config, inspection_function *inspect,
-                                void *context)
+static struct tally inspect_members(const struct config *config, inspection_function *inspect,
+                                    void *context, bool has_headings)
 {
     const size_t count = config->server_count;
     struct member members[CONFIG_SERVERS_MAX] = {0};
     struct tally tally = {.failure = STATUS_OK};
     for (size_t i = 0; i < count; i++)
-        open_member(&members[i], config, &config->servers[i], context);
+        open_member(&members[i], config, i, context);
     for (size_t i = 1; i < count && config->watch_ms == 0; i++)
         start_thread(&members[i]);
     for (size_t i = 0; i < count; i++) {
         struct inspection *inspection = &members[i].inspection;
-        if (count > 1)
+        if (has_headings)
             print_server(config, i);
         int status = inspect_member(&members[i], inspect);
-        if (count > 1 && config->json)
+        if (has_headings && config->json)
             json_end_server(inspection->printed_json, i + 1 == count);
         inspect_close(inspection->inspector);
         free(inspection->state);
@@ -190,6 +191,18 @@ struct tally inspection_servers(const struct config *config, inspection_function
         }
     }
     return tally;
+}
+
+struct tally inspection_servers(const struct config *config, inspection_function *inspect,
+                                void *context)
+{
+    return inspect_members(config, inspect, context, config->server_count > 1);
+}
+
+struct tally inspection_servers_quietly(const struct config *config, inspection_function *inspect,
+                                        void *context)
+{
+    return inspect_members(config, inspect, context, false);
 }
 
 int inspection_majority(const struct config *config, const struct tally *tally)

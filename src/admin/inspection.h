@@ -14,6 +14,7 @@
 /* The work on one server. */
 struct inspection {
     const struct config *config;
+    size_t index; /* of the server in config->servers */
     struct inspector *inspector;
     struct lock_state *state; /* the lock that was read last */
     struct waiting waiting;   /* reports that the server does not answer */
@@ -37,6 +38,10 @@ struct tally {
  */
 struct tally inspection_servers(const struct config *config, inspection_function *inspect,
                                 void *context);
+
+/* Does the same without headings. */
+struct tally inspection_servers_quietly(const struct config *config, inspection_function *inspect,
+                                        void *context);
 
 /* Returns the result of the majority. */
 int inspection_majority(const struct config *config, const struct tally *tally);

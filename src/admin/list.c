@@ -3,6 +3,7 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "admin/admin.h"
@@ -62,6 +63,33 @@ static int print_metrics(struct names *names)
     return finish_list(names);
 }
 
+/* Returns the width of the terminal, or SIZE_MAX for a file or a pipe. */
+static size_t output_width(void)
+{
+    struct winsize size;
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : SIZE_MAX;
+}
+
+static struct columns choose_columns(const struct names *names, size_t width)
+{
+    if (width == SIZE_MAX)
+        return table_full_columns;
+    struct columns columns = table_columns_for(width);
+    for (size_t i = 0; i < names->count; i++)
+        table_widen_names(&columns, width, names->at[i].text);
+    return columns;
+}
+
+/* A row that is too long ends with ">", so that a part of a number does not look like all of it. */
+static void print_row(const struct text *row, size_t width)
+{
+    size_t used;
+    if (row->length <= width || text_fit(row->at, width, &used) == row->length)
+        (void)puts(row->at);
+    else
+        (void)printf("%.*s>\n", (int)text_fit(row->at, width - 1, &used), row->at);
+}
+
 /* Prints all locks that can be read, and then what is missing. */
 static int print_locks(struct names *names)
 {
@@ -70,9 +98,11 @@ static int print_locks(struct names *names)
     char storage[TABLE_ROW_MAX];
     struct text row = TEXT_OVER(storage);
     const char *name;
-    table_add_head(&row, &table_full_columns);
+    const size_t width = output_width();
+    const struct columns columns = choose_columns(names, width);
+    table_add_head(&row, &columns);
     if (!config->json)
-        (void)puts(row.at);
+        print_row(&row, width);
     inspection->printed_json = false;
     while ((name = names_read_next(names, names->count, config->connect_timeout_ms)) != NULL) {
         if (config->json) {
@@ -80,8 +110,8 @@ static int print_locks(struct names *names)
             continue;
         }
         row = TEXT_OVER(storage);
-        table_add_row(&row, &table_full_columns, name, inspection->state);
-        (void)puts(row.at);
+        table_add_row(&row, &columns, name, inspection->state);
+        print_row(&row, width);
     }
     if (config->json)
         inspection_end_json(inspection);

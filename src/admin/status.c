@@ -13,8 +13,6 @@
 #include "admin/print/summary.h"
 #include "base/log.h"
 
-#define WAITERS_SHOWN 10 /* in the text; JSON contains all that are listed */
-
 static void print_holder_details(const struct holder_state *holder)
 {
     struct text *line;
@@ -46,23 +44,6 @@ static void print_holder_details(const struct holder_state *holder)
     output_text(line);
 }
 
-static void print_waiters(const struct lock_state *state)
-{
-    struct text *line;
-    static const char *const modes[] = {"", ", shared", ", slot"};
-    size_t shown = state->waiter_count < WAITERS_SHOWN ? state->waiter_count : WAITERS_SHOWN;
-    line = line_begin_field("waiting");
-    text_add_int(line, state->waiting);
-    for (size_t i = 0; i < shown; i++) {
-        const struct waiter_state *waiter = &state->waiters[i];
-        text_addf(line, "%s%s (pid %lld, %s%s)", i == 0 ? ": " : ", ", waiter->who.host,
-                  (long long)waiter->who.pid, waiter->who.user, modes[waiter->mode]);
-    }
-    if (shown > 0 && state->waiting > (int64_t)shown)
-        text_addf(line, ", and %lld more", (long long)state->waiting - (long long)shown);
-    output_text(line);
-}
-
 /* `is_brief`: the details of the holder were printed for another server. */
 static void print_state(const char *name, const struct lock_state *state, bool is_brief)
 {
@@ -89,8 +70,15 @@ static void print_state(const char *name, const struct lock_state *state, bool i
         text_addf(line, "%zu of %lld in use", state->holder_count, (long long)state->record.slots);
         output_text(line);
     }
-    if (state->waiting > 0)
-        print_waiters(state);
+    line_print_waiters(state, "");
+}
+
+static bool is_holder_in(const struct record *records, size_t count, int64_t fence)
+{
+    for (size_t i = 0; i < count; i++)
+        if (fence > 0 && records[i].held_fence == fence)
+            return true;
+    return false;
 }
 
 static void print_lock(const struct inspection *inspection, size_t index)
@@ -109,9 +97,10 @@ static void print_lock(const struct inspection *inspection, size_t index)
         print_state(name, state, false);
         summary_print(&state->record, config->verbose);
     } else {
-        int64_t fence = state->record.held_fence;
-        print_state(name, state, fence > 0 && fence == combined[index].held_fence);
-        merge_record(&combined[index], &state->record);
+        struct record *records = &combined[index * config->server_count];
+        print_state(name, state,
+                    is_holder_in(records, inspection->index, state->record.held_fence));
+        records[inspection->index] = state->record;
     }
 }
 
@@ -141,13 +130,15 @@ static int inspect_names(struct inspection *inspection)
 static void print_combined(const struct config *config, const struct record *combined)
 {
     for (size_t i = 0; config->names[i] != NULL; i++) {
-        if (!combined[i].exists)
+        struct record sum;
+        merge_records(&sum, &combined[i * config->server_count], config->server_count);
+        if (!sum.exists)
             continue;
         struct text *line = line_begin(config->names[i]);
         text_add(line, "the record of all servers");
         (void)putchar('\n');
         output_text(line);
-        summary_print(&combined[i], false);
+        summary_print(&sum, false);
     }
 }
 
@@ -166,14 +157,14 @@ static void print_majority(const struct config *config, const struct tally *tall
 int command_status(const struct config *config)
 {
     const bool is_quorum_text = config->server_count > 1 && !config->json;
-    struct record *combined = NULL; /* for each name; NULL: each server prints its own */
+    struct record *combined = NULL; /* for each name and server; NULL: each server prints its own */
     size_t name_count = 1;
     if (config->within_ms > 0)
         return command_status_within(config);
     while (config->names[name_count] != NULL)
         name_count++;
     if (is_quorum_text && !config->verbose)
-        combined = calloc(name_count, sizeof(*combined));
+        combined = calloc(name_count * config->server_count, sizeof(*combined));
     struct tally tally = inspection_servers(config, inspect_names, combined);
     if (combined != NULL)
         print_combined(config, combined);

@@ -88,6 +88,16 @@ static int confirm(struct inspection *inspection)
     return STATUS_OK;
 }
 
+static void print_waiters(const struct inspection *inspection)
+{
+    const struct lock_state *state = inspection->state;
+    if (inspection->config->done)
+        line_print_waiters(state, "; will start afterwards, except with --once");
+    else
+        line_print_waiters(state, state->is_paused ? "; will start after the pause"
+                                                   : "; will start afterwards");
+}
+
 /* Shows the holders and asks whether to remove them. */
 static int confirm_holders(struct inspection *inspection)
 {
@@ -99,6 +109,7 @@ static int confirm_holders(struct inspection *inspection)
     if (lock_state_unlisted_holders(state) > 0)
         (void)printf("and %lld more holders, which are not removed\n",
                      (long long)lock_state_unlisted_holders(state));
+    print_waiters(inspection);
     if (is_comparable(state))
         return confirm(inspection);
     log_error("--unlock cannot remove this lock, because its value is too long; if nobody needs "
@@ -185,10 +196,10 @@ static int unlock(struct inspection *inspection)
         (void)puts("a new run has the lock and keeps it");
     if (config->done)
         (void)puts("the job is marked as done");
-    if (state->is_paused) {
-        line_print_pause(config->name, &state->pause);
-        (void)puts("the pause remains; --resume ends it");
-    }
+    if (state->is_paused)
+        line_print_remaining_pause(config->name, &state->pause);
+    if (state->holder_count == 0)
+        print_waiters(inspection);
     if (output_finish() != STATUS_OK)
         return STATUS_OS;
     if (lock_state_unlisted_holders(state) == 0)
@@ -202,5 +213,6 @@ int command_unlock(const struct config *config)
 {
     struct removal removal = {.since_ms = 0};
     struct tally tally = inspection_servers(config, unlock, &removal);
+    line_print_unknown_waiters(config->server_count);
     return inspection_finish(config, &tally);
 }

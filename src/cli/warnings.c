@@ -151,6 +151,10 @@ void warnings_print(const struct config *config, warnings_printer *print)
               "%s:%d: REDISLOCK_URL replaces the different URL in line %d; remove one line, or "
               "write all servers of a quorum in one line",
               url->name, url->line, config->replaced_url_line);
+    if (mode == MODE_PAUSE && config->wait_ms != 0 &&
+        config->from[OPTION_WAIT].source == SOURCE_COMMAND_LINE)
+        print(LEVEL_WARNING, "--pause ignores --wait, so a job may still be running; to wait for "
+                             "its end, see PAUSE in redislock-admin(8)");
     /* a setting in the environment or the file also reaches --release */
     if (mode == MODE_ACQUIRE && config->min_hold_ms > 0 &&
         config->from[OPTION_MIN_HOLD].source == SOURCE_COMMAND_LINE)

@@ -15,7 +15,7 @@ load ../lib/record
     assert_table 0,3
     assert_line_output "^  20[0-9-]{8} [0-9:]{8}  $(hostname) +[0-9]+m?s +3 +sh$"
     assert_field failures '1 in total, 0 since the last success'
-    assert_field 'last success' '[0-9]+m?s ago'
+    assert_field 'last success' "[0-9]+m?s ago, on $HOSTNAME"
     refute_line_in "$output" 'last failure|last request|last used|secret'
     assert_json '.history | map([.command, .status])' '[["true",0],["sh",3]]'
     assert_json '.history == [.last_run, .last_failure]' true
@@ -54,7 +54,7 @@ load ../lib/record
         lock "$option" job -- true
         run lock --status job
         assert_table '0,no report'
-        assert_field 'no report' '1 \(crashed, killed or disconnected\)'
+        assert_field 'no report' "1 \(crashed, killed or disconnected\); the last one: $HOSTNAME, [0-9: -]{19}"
     done
     runs_with 1 1 1 1 1
     run lock --status job

@@ -309,7 +309,7 @@ STEPS
     run lock --status --within 1s job
     assert_status 2
     status_of job
-    assert_field 'last success' '[1-9][0-9]*s ago'
+    assert_field 'last success' "[1-9][0-9]*s ago, on $HOSTNAME"
     value=$(lock --acquire token)
     LD_PRELOAD=${REDISLOCK_TOOLS%/*}/chaos/clockstep.so lock --release token "$value"
     assert_between "$(state_field last_ms token)" 0 60000
@@ -326,7 +326,7 @@ STEPS
     rcli hset "$(state_key job)" last_start "$days_ago" last_ms 1000 skips 5 runs 1 \
         last_host web-1 last_status 0 >/dev/null
     status_of job
-    assert_field 'last success' '(4d23h|5d00h) ago'
+    assert_field 'last success' "(4d23h|5d00h) ago, on web-1"
     assert_field runs '1 ended, 5 skipped, 0 lost the lock'
 }
 

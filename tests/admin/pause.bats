@@ -167,3 +167,24 @@ PAUSED="paused by deploy on $HOSTNAME until [0-9: -]+"
     run -76 lock --pause 1h job
     assert_equal "$(rcli dbsize)" 1
 }
+
+@test "--pause warns about -w on the command line, and about a pattern that is not a known name" {
+    lock 'job[1]' -- true
+    run -0 --separate-stderr lock --pause 1h -w 10m 'job[1]'
+    assert_one_line '--pause ignores --wait'
+    REDISLOCK_WAIT=10m run -0 --separate-stderr lock --pause 1h 'job[1]'
+    assert_no_stderr
+    run -0 --separate-stderr lock --pause 1h 'job*'
+    assert_one_line 'does not accept a pattern'
+}
+
+@test "--pause and --unlock name the waiters that will start afterwards" {
+    lock --acquire job
+    queue_up two job
+    run -0 lock --pause 1h job
+    assert_field waiting "1: $HOSTNAME \(pid $two, deploy\); will start after the pause"
+    lock --resume job
+    run -0 lock --unlock --force job
+    assert_field waiting "1: $HOSTNAME \(pid $two, deploy\); will start afterwards"
+    reap_quiet two
+}

@@ -371,7 +371,7 @@ deployed() {
 
 # Removes hosts, times and the widths of columns from the output of --status.
 without_details() {
-    sed -E 's/ +/ /g; s/^( hosts| last success) .*/\1/; s/^ [0-9-]+ [0-9:]+ [^ ]+ [^ ]+//'
+    sed -E 's/ +/ /g; s/^( hosts| last success| attempts [0-9]+) .*/\1/; s/^ [0-9-]+ [0-9:]+ [^ ]+ [^ ]+//'
 }
 
 @test "the quick start in the README works, and shows the real output of --status" {

@@ -394,7 +394,7 @@ STEPS
     wait_until 10000 key_absent "$(lock_key job)"
     run lock --status job
     assert_field 'last success' none
-    assert_field 'no report' "1 \(crashed, killed or disconnected\)"
+    assert_field 'no report' "1 \(crashed, killed or disconnected\); the last one: $HOSTNAME, [0-9: -]{19}"
     run lock --list
     assert_line_output '^job .* -; never succeeded; 1 did not report; requested [0-9.]+m?s ago: it started the job$'
 
@@ -404,14 +404,14 @@ STEPS
     lock --once 1h job -- true
     run lock --status job
     assert_status 0
-    assert_field 'last success' '[0-9.]+m?s ago'
+    assert_field 'last success' "[0-9.]+m?s ago, on $HOSTNAME"
     assert_field failures '1 in total, 1 since the last success'
     assert_field 'no report' '1 .*'
     assert_field 'last request' "$host, .*: the job was already done"
     run lock --list
     assert_line_output '^job .*; succeeded [0-9.]+m?s ago; 1 failed; 1 did not report; requested [0-9.]+m?s ago: the job was already done$'
     run lock --json --status job
-    assert_line_output "\"once\":\{\"success\":\{\"host\":\"$host\",\"end\":\"[^\"]+\",\"duration_ms\":[0-9]+\},\"failures\":1,\"unreported\":1,\"request\":\{\"host\":\"$host\",\"time\":\"[^\"]+\",\"result\":\"done\"\}\}"
+    assert_line_output "\"once\":\{\"success\":\{\"host\":\"$host\",\"end\":\"[^\"]+\",\"duration_ms\":[0-9]+\},\"failures\":1,\"unreported\":1,\"request\":\{\"host\":\"$host\",\"time\":\"[^\"]+\",\"result\":\"done\",\"refusal\":null\},\"attempts\":1\}"
 }
 
 @test "--status reports that the last run failed, and when the next one can start" {

@@ -63,6 +63,14 @@ static void json_string(const char *key, const char *value)
     (void)printf("\"%s\"", text.at);
 }
 
+static void json_string_or_null(const char *key, const char *value)
+{
+    if (value != NULL && value[0] != '\0')
+        json_string(key, value);
+    else
+        json_null(key);
+}
+
 /* A negative number means that the value is unknown. */
 static void json_number(const char *key, int64_t value)
 {
@@ -126,10 +134,8 @@ static void json_run(const char *key, const struct run *run)
     json_time("start", run->start_ms);
     json_number("duration_ms", run->duration_ms);
     json_number("status", run->status);
-    if (run->command[0] != '\0')
-        json_string("command", run->command);
-    else
-        json_null("command");
+    json_string_or_null("command", run->command);
+    json_string_or_null("mark", run_mark_word(run->mark));
     json_close('}');
 }
 
@@ -177,8 +183,10 @@ static void json_once(const struct once_record *once)
         json_string("host", once->request.host);
         json_time("time", once->request.start_ms);
         json_string("result", once->request_result);
+        json_string_or_null("refusal", once->request_refusal);
         json_close('}');
     }
+    json_number("attempts", once->attempts);
     json_close('}');
 }
 

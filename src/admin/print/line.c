@@ -3,10 +3,13 @@
  */
 #include "admin/print/line.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "command/report.h"
+
+#define WAITERS_SHOWN 10 /* in the text; JSON contains all that are listed */
 
 static struct text *empty_line(void)
 {
@@ -54,6 +57,49 @@ void line_print_pause(const char *name, const struct holder_state *pause)
     output_text(line);
 }
 
+void line_print_remaining_pause(const char *name, const struct holder_state *pause)
+{
+    line_print_pause(name, pause);
+    (void)puts("the pause remains; --resume ends it");
+}
+
+bool line_print_jobs(const char *name, const struct lock_state *state)
+{
+    bool has_job = false;
+    for (size_t i = 0; i < state->holder_count; i++) {
+        if (state->holders[i].holder.kind == HOLDER_RESIDUE)
+            continue;
+        line_print_holder(name, state, i);
+        has_job = true;
+    }
+    return has_job;
+}
+
+void line_print_waiters(const struct lock_state *state, const char *ending)
+{
+    static const char *const modes[] = {"", ", shared", ", slot"};
+    size_t shown = state->waiter_count < WAITERS_SHOWN ? state->waiter_count : WAITERS_SHOWN;
+    if (state->waiting <= 0)
+        return;
+    struct text *line = line_begin_field("waiting");
+    text_add_int(line, state->waiting);
+    for (size_t i = 0; i < shown; i++) {
+        const struct waiter_state *waiter = &state->waiters[i];
+        text_addf(line, "%s%s (pid %lld, %s%s)", i == 0 ? ": " : ", ", waiter->who.host,
+                  (long long)waiter->who.pid, waiter->who.user, modes[waiter->mode]);
+    }
+    if (shown > 0 && state->waiting > (int64_t)shown)
+        text_addf(line, ", and %lld more", (long long)state->waiting - (long long)shown);
+    text_add(line, ending);
+    output_text(line);
+}
+
+void line_print_unknown_waiters(size_t server_count)
+{
+    if (server_count > 1)
+        (void)puts("\nruns that wait with -w will start afterwards; a quorum has no list of them");
+}
+
 void line_print_unknown(const char *name, const char *similar)
 {
     struct text *line = line_begin(name);
@@ -77,12 +123,18 @@ void line_add_age(struct text *line, const struct record *record, int64_t server
     text_add(line, " ago");
 }
 
-void line_add_run_status(struct text *text, int64_t status)
+void line_add_run_result(struct text *text, const struct run *run)
 {
-    if (status < 0)
+    if (!run_has_report(run)) {
+        text_add(text, run->mark == RUN_UNLOCKED ? "unlocked" : "no report");
+        return;
+    }
+    if (run->status < 0)
         text_add(text, "unknown");
     else
-        text_add_int(text, status);
+        text_add_int(text, run->status);
+    if (run->mark == RUN_UNCOUNTED)
+        text_add(text, " (not counted)");
 }
 
 void line_add_request_result(struct text *text, const struct once_record *once)
@@ -90,11 +142,12 @@ void line_add_request_result(struct text *text, const struct once_record *once)
     static const struct {
         const char *result;
         const char *words;
-    } results[] = {{"started", "it started the job"},
-                   {"not started", "the job was not started"},
-                   {"held", "the lock was held"},
-                   {"done", "the job was already done"}};
+    } results[] = {{"started", "it started the job"}, {"not started", "the job was not started"},
+                   {"held", "the lock was held"},     {"done", "the job was already done"},
+                   {"paused", "the job was paused"},  {"exhausted", "the job had no attempt left"}};
+    const char *result =
+        once->request_refusal != NULL ? once->request_refusal : once->request_result;
     for (size_t i = 0; i < sizeof(results) / sizeof(results[0]); i++)
-        if (strcmp(once->request_result, results[i].result) == 0)
+        if (strcmp(result, results[i].result) == 0)
             text_add(text, results[i].words);
 }

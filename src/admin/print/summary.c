@@ -1,5 +1,6 @@
 /*
- * The last success, failure and crash are described only if the table does not contain them.
+ * Prints a record as text. The last success and failure have their details only if the table does
+ * not contain them.
  */
 #include "admin/print/summary.h"
 
@@ -13,7 +14,7 @@
 #define RUNS_SHOWN   5
 #define HOSTS_SHOWN  6
 #define SCREEN_WIDTH 80
-#define SAME_TIME_MS 1000 /* the times of one event differ between requests and between servers */
+#define RESULT_MAX   48
 
 /* Adds "HOST, TIME" for a time of the server. */
 static void add_host_and_time(struct text *line, const struct record *record, const char *host,
@@ -35,7 +36,7 @@ static bool is_success_left_out(const struct record *record, size_t rows)
     for (size_t i = 0; i < rows; i++) {
         const struct run *run = &record->history.runs[i];
         if (run->status == 0 && run->duration_ms == record->once.success_duration_ms &&
-            llabs(run_end_ms(run) - record->once.success_end_ms) < SAME_TIME_MS)
+            llabs(run_end_ms(run) - record->once.success_end_ms) < RECORD_SAME_TIME_MS)
             return false;
     }
     return true;
@@ -49,7 +50,7 @@ static bool is_success_left_out(const struct record *record, size_t rows)
 static void print_last_use(const struct record *record)
 {
     if (record->held_fence > 0 || record->once.is_used || record->fence > record->now_ms ||
-        record->fence < run_end_ms(&record->history.runs[0]) + SAME_TIME_MS)
+        record->fence < run_end_ms(&record->history.runs[0]) + RECORD_SAME_TIME_MS)
         return;
     struct text *line = line_begin_field("last used");
     line_add_time(line, record, record->fence);
@@ -73,8 +74,13 @@ static void print_success(const struct record *record, size_t rows)
         text_add(line, ", ended ");
         line_add_age(line, record, end_ms);
     } else {
+        const char *host = record_last_success_host(record);
         line_add_age(line, record, end_ms);
+        if (host[0] != '\0')
+            text_addf(line, ", on %s", host);
     }
+    if (once->success_host[0] != '\0' && once->limits.success[0] == '\0')
+        text_add(line, "; --reset has allowed another run");
     output_text(line);
 }
 
@@ -96,21 +102,33 @@ static void print_failures(const struct record *record, size_t rows)
         text_add(line, ", took ");
         text_add_duration(line, last->duration_ms);
         text_add(line, ", exit status ");
-        line_add_run_status(line, last->status);
+        line_add_run_result(line, last);
         output_text(line);
     }
 }
 
-static void print_unreported(const struct record *record, size_t rows)
+static void print_attempts(const struct record *record)
 {
-    const struct run *last = &record->last_unreported;
+    if (record->once.attempts == 0)
+        return;
+    struct text *line = line_begin_field("attempts");
+    text_addf(line, "%lld used since ", (long long)record->once.attempts);
+    line_add_time(line, record, record->once.first_attempt_ms);
+    output_text(line);
+}
+
+static void print_unreported(const struct record *record)
+{
+    const struct run *last = &record->crashes.runs[0];
     if (record->unreported <= 0)
         return;
     struct text *line = line_begin_field("no report");
     text_addf(line, "%lld (crashed, killed or disconnected)", (long long)record->unreported);
-    if (is_left_out(record, last, rows)) {
+    if (record->crashes.run_count > 0) {
         text_add(line, "; the last one: ");
         add_host_and_time(line, record, last->host, last->start_ms);
+        if (history_has_report(&record->history, last))
+            text_add(line, ", reported late");
     }
     output_text(line);
 }
@@ -120,6 +138,11 @@ static void print_counters(const struct record *record)
     struct text *line = line_begin_field("runs");
     text_addf(line, "%lld ended, %lld skipped, %lld lost the lock", (long long)record->runs,
               (long long)record->skips, (long long)record->losses);
+    output_text(line);
+    if (record->skips <= 0)
+        return;
+    line = line_begin_field("skipped");
+    text_addf(line, "%lld gave up because the lock was not free", (long long)record->skips);
     output_text(line);
 }
 
@@ -187,39 +210,49 @@ static int visible_width(const char *word)
     return (int)width;
 }
 
-static void print_run(const struct record *record, const struct run *run, int host_width)
+static int result_width(const struct run *run)
+{
+    char storage[RESULT_MAX];
+    struct text result = TEXT_OVER(storage);
+    line_add_run_result(&result, run);
+    return (int)result.length;
+}
+
+static void print_run(const struct record *record, const struct run *run, int host_width,
+                      int status_width)
 {
     char storage[4 * HOLDER_FIELD_MAX + 512];
     char took_storage[32];
-    char status_storage[32];
+    char status_storage[RESULT_MAX];
     struct text row = TEXT_OVER(storage);
     struct text took = TEXT_OVER(took_storage);
     struct text status = TEXT_OVER(status_storage);
-    if (run_has_report(run)) {
+    if (run_has_report(run))
         text_add_duration(&took, run->duration_ms);
-        line_add_run_status(&status, run->status);
-    } else {
+    else
         text_add(&took, "-");
-        text_add(&status, "no report");
-    }
+    line_add_run_result(&status, run);
     text_add(&row, "  ");
     line_add_time(&row, record, run->start_ms);
-    text_addf(&row, "  %s%*s  %-6s  %-9s  %s", run->host, host_width - visible_width(run->host), "",
-              took.at, status.at, run->command[0] != '\0' ? run->command : "-");
+    text_addf(&row, "  %s%*s  %-6s  %-*s  %s", run->host, host_width - visible_width(run->host), "",
+              took.at, status_width, status.at, run->command[0] != '\0' ? run->command : "-");
     output_text(&row);
 }
 
 static void print_table(const struct record *record, size_t rows)
 {
     int host_width = visible_width("HOST");
+    int status_width = visible_width("no report");
     for (size_t i = 0; i < rows; i++) {
         int width = visible_width(record->history.runs[i].host);
         host_width = width > host_width ? width : host_width;
+        width = result_width(&record->history.runs[i]);
+        status_width = width > status_width ? width : status_width;
     }
-    (void)printf("\n  %-19s  %-*s  %-6s  %-9s  %s\n", "START", host_width, "HOST", "TOOK", "STATUS",
-                 "COMMAND");
+    (void)printf("\n  %-19s  %-*s  %-6s  %-*s  %s\n", "START", host_width, "HOST", "TOOK",
+                 status_width, "STATUS", "COMMAND");
     for (size_t i = 0; i < rows; i++)
-        print_run(record, &record->history.runs[i], host_width);
+        print_run(record, &record->history.runs[i], host_width, status_width);
 }
 
 void summary_print(const struct record *record, bool shows_all)
@@ -231,7 +264,8 @@ void summary_print(const struct record *record, bool shows_all)
     print_success(record, rows);
     print_counters(record);
     print_failures(record, rows);
-    print_unreported(record, rows);
+    print_unreported(record);
+    print_attempts(record);
     print_request(record);
     print_hosts(record, false, hosts);
     print_hosts(record, true, hosts);

@@ -29,6 +29,23 @@ struct columns table_columns_for(size_t width)
     return columns;
 }
 
+void table_widen_names(struct columns *columns, size_t width, const char *name)
+{
+    char storage[TABLE_ROW_MAX];
+    struct text visible = TEXT_OVER(storage);
+    const size_t others = OTHERS_WIDTH + (columns->brief ? BRIEF_WIDTH : LAST_WIDTH);
+    size_t needed;
+    if (width <= others + NARROWEST)
+        return;
+    text_add_visible(&visible, name);
+    (void)text_fit(visible.at, width - others - NARROWEST, &needed);
+    if (needed <= columns->name)
+        return;
+    columns->name = needed;
+    if (columns->holder > width - others - needed)
+        columns->holder = width - others - needed;
+}
+
 static void add_column(struct text *row, const struct columns *columns, const char *words,
                        size_t width)
 {
@@ -86,13 +103,13 @@ static void add_last_run(struct text *row, const struct lock_state *state, bool 
         text_add(row, "-");
     } else if (brief) {
         text_add(row, "status ");
-        line_add_run_status(row, state->record.last_run.status);
+        line_add_run_result(row, &state->record.last_run);
         text_add(row, ", ");
         line_add_age(row, &state->record, run_end_ms(&state->record.last_run));
     } else {
         line_add_time(row, &state->record, state->record.last_run.start_ms);
         text_add(row, " status ");
-        line_add_run_status(row, state->record.last_run.status);
+        line_add_run_result(row, &state->record.last_run);
     }
 }
 

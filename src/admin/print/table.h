@@ -25,6 +25,9 @@ extern const struct columns table_full_columns;
 /* Returns the columns for a window. */
 struct columns table_columns_for(size_t width);
 
+/* Makes room for `name` in a window, if necessary at the cost of the holders. */
+void table_widen_names(struct columns *columns, size_t width, const char *name);
+
 void table_add_head(struct text *row, const struct columns *columns);
 void table_add_row(struct text *row, const struct columns *columns, const char *name,
                    const struct lock_state *state);

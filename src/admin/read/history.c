@@ -25,6 +25,12 @@ int64_t run_end_ms(const struct run *run)
     return run->start_ms + run->duration_ms;
 }
 
+const char *run_mark_word(enum run_mark mark)
+{
+    static const char *const words[RUN_MARK_COUNT] = {"", "uncounted", "unstarted", "unlocked"};
+    return words[mark];
+}
+
 struct run run_of_holder(const struct holder *holder)
 {
     struct run run = {
@@ -60,6 +66,17 @@ static bool read_word(const char **at, char word[HOLDER_FIELD_MAX + 1])
     return true;
 }
 
+/* Ignores the marks of later versions. */
+static enum run_mark read_mark(const char **at)
+{
+    const char *field = *at;
+    const size_t length = skip_field(at);
+    for (enum run_mark mark = 0; mark < RUN_MARK_COUNT; mark++)
+        if (text_after(field, run_mark_word(mark)) == field + length)
+            return mark;
+    return RUN_UNMARKED;
+}
+
 static const char *next_line(const char *line)
 {
     line += strcspn(line, "\n");
@@ -75,6 +92,7 @@ struct run run_parse(const char *text)
     if (run.fence < 0 || run.start_ms < 0 || !read_word(&text, run.host) ||
         !read_word(&text, run.command))
         return (struct run){.fence = 0};
+    run.mark = read_mark(&text);
     return run;
 }
 
@@ -131,6 +149,17 @@ size_t history_find_run(const struct history *history, const struct run *run)
     return HISTORY_MAX;
 }
 
+bool history_has_run(const struct history *history, const struct run *run)
+{
+    return history_find_run(history, run) < HISTORY_MAX;
+}
+
+bool history_has_report(const struct history *history, const struct run *run)
+{
+    size_t position = history_find_run(history, run);
+    return position < HISTORY_MAX && run_has_report(&history->runs[position]);
+}
+
 /* Fencing tokens keep their order even if the server's clock is set back. */
 static bool is_newer(const struct run *a, const struct run *b)
 {
@@ -139,11 +168,10 @@ static bool is_newer(const struct run *a, const struct run *b)
 
 void history_add_run(struct history *history, const struct run *run)
 {
-    size_t position = history_find_run(history, run);
-    if (!run_exists(run) || (position < HISTORY_MAX && run_has_report(&history->runs[position])))
+    size_t position = 0;
+    if (!run_exists(run) || history_has_report(history, run))
         return;
     history_remove_run(history, run);
-    position = 0;
     while (position < history->run_count && is_newer(&history->runs[position], run))
         position++;
     insert_entry(history->runs, &history->run_count, position, run, sizeof(*run));

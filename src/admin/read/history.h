@@ -13,6 +13,15 @@
 
 #define HISTORY_MAX 20 /* runs, and hosts */
 
+/* What the exit status of a run does not show. */
+enum run_mark {
+    RUN_UNMARKED,
+    RUN_UNCOUNTED, /* its status 0 did not count for --once */
+    RUN_UNSTARTED, /* the command could not be started */
+    RUN_UNLOCKED,  /* --unlock has removed it, and it has not reported since */
+    RUN_MARK_COUNT
+};
+
 struct run {
     int64_t fence; /* identifies the run on all servers; 0: an older version has recorded it */
     int64_t start_ms;
@@ -20,6 +29,7 @@ struct run {
     int64_t status;                     /* -1: unknown */
     char host[HOLDER_FIELD_MAX + 1];    /* "": there is no such run */
     char command[HOLDER_FIELD_MAX + 1]; /* "": unknown */
+    enum run_mark mark;
 };
 
 struct host {
@@ -39,6 +49,9 @@ bool run_exists(const struct run *run);
 bool run_has_report(const struct run *run);
 int64_t run_end_ms(const struct run *run);
 
+/* Returns the word for a mark in the record and in JSON, or "". */
+const char *run_mark_word(enum run_mark mark);
+
 /* Parses the first line of `text`. If it is not valid, the run does not exist. */
 struct run run_parse(const char *text);
 
@@ -51,6 +64,11 @@ void history_parse_hosts(struct history *history, const char *text);
 
 /* Returns the position of a run, or HISTORY_MAX if it is missing. */
 size_t history_find_run(const struct history *history, const struct run *run);
+
+bool history_has_run(const struct history *history, const struct run *run);
+
+/* Returns true if the history contains the run together with its report. */
+bool history_has_report(const struct history *history, const struct run *run);
 
 /* Adds a run, or its report if the history contains the run without one. */
 void history_add_run(struct history *history, const struct run *run);

@@ -1,12 +1,15 @@
 /*
  * The record with the latest run is the basis, and the others fill its gaps. A counter is the
- * largest one of any server, so it can be too small if each of them has missed a run.
+ * largest one of any server, so it can be too small if each of them has missed a run. Crashes
+ * need a majority, because a server that misses a report counts a crash.
  */
 #include "admin/read/merge.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
+#include "lock/common.h"
 
 /* `shift_ms` converts a time of the other server to the clock of the basis. */
 static struct run shifted(const struct run *run, int64_t shift_ms)
@@ -44,20 +47,17 @@ static void add_once(struct once_record *sum, const struct once_record *other, i
         sum->request = other->request;
         sum->request.start_ms += shift_ms;
         memcpy(sum->request_result, other->request_result, sizeof(sum->request_result));
+        sum->request_refusal = other->request_refusal;
     }
-}
-
-/* A run that seems to have crashed may still hold the lock on `other`, or have reported there. */
-static void correct_unreported(struct record *record, const struct record *other)
-{
-    struct run *run = &record->last_unreported;
-    size_t position = history_find_run(&other->history, run);
-    bool has_report = position < HISTORY_MAX && run_has_report(&other->history.runs[position]);
-    if (!run_exists(run) || (!has_report && run->fence != other->held_fence))
-        return;
-    history_remove_run(&record->history, run);
-    *run = (struct run){.fence = 0};
-    record->unreported--;
+    const int64_t later_ms = other->first_attempt_ms + shift_ms - sum->first_attempt_ms;
+    if (other->attempts > 0 &&
+        (later_ms >= RECORD_SAME_TIME_MS ||
+         (later_ms > -RECORD_SAME_TIME_MS && other->attempts > sum->attempts))) {
+        sum->attempts = other->attempts;
+        sum->first_attempt_ms += later_ms;
+    }
+    if (other->limits.success[0] != '\0')
+        sum->limits = other->limits;
 }
 
 /* The combined history can have more runs than any server has counted. */
@@ -66,8 +66,9 @@ static void count_history(struct record *sum)
     int64_t ended = 0;
     int64_t failed = 0;
     for (size_t i = 0; i < sum->history.run_count; i++) {
-        ended += run_has_report(&sum->history.runs[i]);
-        failed += sum->history.runs[i].status > 0;
+        const struct run *run = &sum->history.runs[i];
+        ended += run_has_report(run) && run->mark != RUN_UNSTARTED;
+        failed += run->status > 0;
     }
     sum->runs = clock_max(sum->runs, ended);
     sum->failures = clock_max(sum->failures, failed);
@@ -81,18 +82,14 @@ static bool is_better_basis(const struct record *a, const struct record *b)
            a->last_run.start_ms + a->clock_offset_ms > b->last_run.start_ms + b->clock_offset_ms;
 }
 
-void merge_record(struct record *sum, const struct record *record)
+static void add_record(struct record *sum, const struct record *record)
 {
     struct record other = *record;
-    if (!record->exists)
-        return;
     if (is_better_basis(record, sum)) {
         other = *sum;
         *sum = *record;
     }
     const int64_t shift_ms = other.clock_offset_ms - sum->clock_offset_ms;
-    correct_unreported(sum, &other);
-    correct_unreported(&other, sum);
     sum->now_ms = clock_wall_ms() - sum->clock_offset_ms;
     sum->fence = 0; /* it may follow the clock of any server */
     sum->held_fence = clock_max(sum->held_fence, other.held_fence);
@@ -100,14 +97,81 @@ void merge_record(struct record *sum, const struct record *record)
     sum->skips = clock_max(sum->skips, other.skips);
     sum->losses = clock_max(sum->losses, other.losses);
     sum->failures = clock_max(sum->failures, other.failures);
-    sum->unreported = clock_max(sum->unreported, other.unreported);
     if (other.last_success_ms > 0)
         sum->last_success_ms = clock_max(sum->last_success_ms, other.last_success_ms + shift_ms);
     if (other.last_failure.fence > sum->last_failure.fence)
         sum->last_failure = shifted(&other.last_failure, shift_ms);
-    if (other.last_unreported.fence > sum->last_unreported.fence)
-        sum->last_unreported = shifted(&other.last_unreported, shift_ms);
     add_once(&sum->once, &other.once, shift_ms);
     add_history(&sum->history, &other.history, shift_ms);
+    add_history(&sum->crashes, &other.crashes, shift_ms);
     count_history(sum);
+}
+
+/* --- Crashes ---------------------------------------------------------------------------------- */
+
+/* Returns true if the server would still list this run if it had counted it as a crash. */
+static bool would_list(const struct record *record, const struct run *run)
+{
+    const size_t listed = record->crashes.run_count;
+    return record->exists && (record->unreported <= (int64_t)listed ||
+                              (listed > 0 && record->crashes.runs[listed - 1].fence < run->fence));
+}
+
+/* Every run begins on a majority of the servers, so a majority counts a real crash. */
+static bool is_real_crash(const struct run *run, const struct record *records, size_t count)
+{
+    size_t agreeing = 0;
+    size_t denying = 0;
+    bool is_explained = false; /* a server has its lock, its report or its removal */
+    for (const struct record *record = records; record < records + count; record++) {
+        if (history_has_run(&record->crashes, run)) {
+            agreeing++;
+        } else if (would_list(record, run)) {
+            denying++;
+            is_explained = is_explained || record->held_fence == run->fence ||
+                           history_has_run(&record->history, run);
+        }
+    }
+    return agreeing > count / 2 || (denying <= count / 2 && !is_explained);
+}
+
+static void remove_false_crashes(struct record *record, const struct record *records, size_t count)
+{
+    for (size_t i = record->crashes.run_count; i > 0; i--) {
+        const struct run run = record->crashes.runs[i - 1];
+        if (is_real_crash(&run, records, count))
+            continue;
+        record->unreported--;
+        history_remove_run(&record->crashes, &run);
+        if (!history_has_report(&record->history, &run))
+            history_remove_run(&record->history, &run);
+    }
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    const int64_t first = *(const int64_t *)a;
+    const int64_t second = *(const int64_t *)b;
+    return (first > second) - (first < second);
+}
+
+void merge_records(struct record *sum, const struct record *records, size_t count)
+{
+    int64_t crashes[LOCK_SERVERS_MAX];
+    size_t known = 0;
+    memset(sum, 0, sizeof(*sum));
+    for (size_t i = 0; i < count; i++) {
+        struct record record = records[i];
+        if (!record.exists)
+            continue;
+        remove_false_crashes(&record, records, count);
+        crashes[known++] = record.unreported;
+        add_record(sum, &record);
+    }
+    if (known == 0)
+        return;
+    /* older crashes are only numbers, so use the largest one that no majority contradicts */
+    qsort(crashes, known, sizeof(crashes[0]), compare_numbers);
+    sum->unreported = clock_max(crashes[known > count / 2 ? count / 2 : known - 1],
+                                (int64_t)sum->crashes.run_count);
 }

@@ -6,7 +6,10 @@
 
 #include "admin/read/record.h"
 
-/* Adds the record of one server to `sum`, which is all 0 at first. */
-void merge_record(struct record *sum, const struct record *record);
+/*
+ * Combines `count` records, one for each server. The record of a server that could not be read is
+ * all 0.
+ */
+void merge_records(struct record *sum, const struct record *records, size_t count);
 
 #endif

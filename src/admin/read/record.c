@@ -66,6 +66,42 @@ static int64_t read_window_ms(const struct reply *fields)
                          : -1;
 }
 
+/* Reads "COUNT:REQUEST", which another pair may follow. */
+static void read_attempts(struct once_record *once)
+{
+    const char *count = once->limits.attempts;
+    const char *colon = strchr(count, ':');
+    if (colon == NULL)
+        return;
+    once->first_attempt_ms =
+        text_parse_number(colon + 1, strcspn(colon + 1, " "), REPLY_NUMBER_MAX);
+    if (once->first_attempt_ms > 0)
+        once->attempts =
+            clock_max(text_parse_number(count, (size_t)(colon - count), REPLY_NUMBER_MAX), 0);
+}
+
+static void read_limits(struct once_limits *limits, const struct reply *fields)
+{
+    struct text success = TEXT_OVER(limits->success);
+    struct text attempts = TEXT_OVER(limits->attempts);
+    text_add(&success, find_field(fields, "once_request")->bytes);
+    text_add(&attempts, find_field(fields, "attempts")->bytes);
+}
+
+/* Reads "TOKEN:REASON". It is out of date after another request or another result. */
+static const char *read_refusal(const struct once_record *once, const struct reply *fields)
+{
+    const char *reason =
+        text_after(find_field(fields, "request_refusal")->bytes, once->request.token);
+    if (reason == NULL)
+        return NULL;
+    if (strcmp(reason, ":paused") == 0 && strcmp(once->request_result, "held") == 0)
+        return "paused";
+    if (strcmp(reason, ":exhausted") == 0 && strcmp(once->request_result, "not started") == 0)
+        return "exhausted";
+    return NULL;
+}
+
 static void read_once(struct record *record, const struct reply *fields)
 {
     struct once_record *once = &record->once;
@@ -77,6 +113,9 @@ static void read_once(struct record *record, const struct reply *fields)
     once->unreported = read_number(fields, "unreported", 0);
     once->request = read_holder(fields, "request");
     read_word(fields, "request_result", TEXT_OVER(once->request_result));
+    once->request_refusal = read_refusal(once, fields);
+    read_limits(&once->limits, fields);
+    read_attempts(once);
     once->is_used = once->request_result[0] != '\0' || once->success_host[0] != '\0';
 
     struct host host = {.asked_ms = once->request.start_ms};
@@ -106,7 +145,7 @@ static void read_last_run(struct record *record, const struct reply *fields)
 
 /*
  * Reads a field with the value of a run that has begun. If this run does not hold the lock any
- * more, it will never report its end. Otherwise, the result does not exist.
+ * more, it has not reported its end in time. Otherwise, the result does not exist.
  */
 static struct run read_abandoned(const struct reply *fields, const char *name,
                                  const struct holder *holder)
@@ -117,28 +156,39 @@ static struct run read_abandoned(const struct reply *fields, const char *name,
     return run_of_holder(&begun);
 }
 
-static void read_unreported(struct record *record, const struct reply *fields,
-                            const struct holder *holder)
+/* Reads the crashes that a script has counted. Older versions store only the last one. */
+static void read_crashes(struct record *record, const struct reply *fields)
 {
-    const struct holder stored = read_holder(fields, "unreported_run");
-    const struct run begun[] = {read_abandoned(fields, "running", holder),
-                                read_abandoned(fields, "current", holder)};
-    record->unreported = read_number(fields, "no_reports", 0);
-    record->last_unreported = run_parse(find_field(fields, "last_no_report")->bytes);
-    if (record->once.unreported > record->unreported)
-        record->unreported = record->once.unreported;
-    if (stored.fence > record->last_unreported.fence)
-        record->last_unreported = run_of_holder(&stored);
-    if (run_exists(&begun[0]))
+    const struct holder last_with_once = read_holder(fields, "unreported_run");
+    const struct run run = run_of_holder(&last_with_once);
+    record->unreported = clock_max(read_number(fields, "no_reports", 0), record->once.unreported);
+    history_add_run(&record->crashes, &run);
+    history_parse_runs(&record->crashes, find_field(fields, "last_no_report")->bytes);
+    history_parse_runs(&record->crashes, find_field(fields, "no_report_runs")->bytes);
+}
+
+/* Adds a crash as the next script will do it, so that the counter does not fall then. */
+static void add_crash(struct record *record, const struct run *run)
+{
+    const int64_t counted_fence = record->crashes.runs[0].fence;
+    if (!run_exists(run) || run->fence < counted_fence || history_has_run(&record->history, run))
+        return;
+    record->unreported += run->fence > counted_fence;
+    history_add_run(&record->crashes, run);
+    history_add_run(&record->history, run);
+}
+
+static void read_new_crashes(struct record *record, const struct reply *fields,
+                             const struct holder *holder)
+{
+    const struct run with_once = read_abandoned(fields, "running", holder);
+    const struct run exclusive = read_abandoned(fields, "current", holder);
+    if (run_exists(&with_once) && with_once.fence != read_holder(fields, "unreported_run").fence)
         record->once.unreported++;
-    for (size_t i = 0; i < sizeof(begun) / sizeof(begun[0]); i++) {
-        if (!run_exists(&begun[i]) || begun[i].fence <= record->last_unreported.fence ||
-            history_find_run(&record->history, &begun[i]) < HISTORY_MAX)
-            continue;
-        record->unreported++;
-        record->last_unreported = begun[i];
-        history_add_run(&record->history, &begun[i]);
-    }
+    if (with_once.fence >= record->fence)
+        record->once.overdue = with_once;
+    add_crash(record, &with_once);
+    add_crash(record, &exclusive);
 }
 
 void record_parse(struct record *record, const struct reply *fields, int64_t now_ms,
@@ -162,7 +212,8 @@ void record_parse(struct record *record, const struct reply *fields, int64_t now
     history_parse_hosts(&record->history, find_field(fields, "hosts")->bytes);
     read_once(record, fields);
     read_last_run(record, fields);
-    read_unreported(record, fields, holder);
+    read_crashes(record, fields);
+    read_new_crashes(record, fields, holder);
 }
 
 /* Returns the end of the last run with status 0. Version 0.1.0 stores only the last run. */
@@ -177,6 +228,22 @@ static int64_t any_success_ms(const struct record *record)
 int64_t record_last_success_ms(const struct record *record)
 {
     return record->once.is_used ? record->once.success_end_ms : any_success_ms(record);
+}
+
+const char *record_last_success_host(const struct record *record)
+{
+    const struct run *last = NULL;
+    if (record->once.is_used)
+        return record->once.success_host;
+    for (size_t i = 0; i < record->history.run_count; i++) {
+        const struct run *run = &record->history.runs[i];
+        if (run->status == 0 && (last == NULL || run_end_ms(run) > run_end_ms(last)))
+            last = run;
+    }
+    /* the successes of older versions are not in the history */
+    return last != NULL && any_success_ms(record) - run_end_ms(last) < RECORD_SAME_TIME_MS
+               ? last->host
+               : "";
 }
 
 int64_t record_uncounted_success_ms(const struct record *record)

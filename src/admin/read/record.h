@@ -11,6 +11,15 @@
 #include "admin/read/history.h"
 #include "redis/reply.h"
 
+/* The times of one event differ by less than this between requests and between servers. */
+#define RECORD_SAME_TIME_MS 1000
+
+/* The fields that can keep a job from running again, as they are stored. --reset empties them. */
+struct once_limits {
+    char success[64];
+    char attempts[128];
+};
+
 /* The part behind --once. */
 struct once_record {
     bool is_used;                            /* the following fields contain something */
@@ -22,6 +31,11 @@ struct once_record {
     int64_t unreported;          /* runs that have never reported their end */
     struct holder request;       /* the last request, which came at `start_ms` */
     char request_result[16];     /* "started", "not started", "held" or "done"; "": none */
+    const char *request_refusal; /* "paused", "exhausted" or NULL */
+    int64_t attempts;            /* runs that have started for the last scheduled time */
+    int64_t first_attempt_ms;    /* when the first of them was requested */
+    struct run overdue;          /* its lock has expired, but its success would still count */
+    struct once_limits limits;
 };
 
 struct record {
@@ -40,11 +54,11 @@ struct record {
         last_run; /* that has ended; version 0.1.0 stored its start by the clock of its host */
     int64_t last_run_failed; /* 1: it was a failed run with --once */
     struct run last_failure;
-    struct run last_unreported;
     int64_t last_success_ms; /* the end of the last run with status 0; 0: unknown */
     bool last_success_had_once;
     struct once_record once;
     struct history history;
+    struct history crashes; /* the last runs that count as `unreported` */
 };
 
 /* Parses the reply to HGETALL. `holder` is the first one that holds the lock, or NULL. */
@@ -56,6 +70,9 @@ void record_parse(struct record *record, const struct reply *fields, int64_t now
  * --once, only those runs count.
  */
 int64_t record_last_success_ms(const struct record *record);
+
+/* Returns the host of that run, or "" if the record no longer contains it. */
+const char *record_last_success_host(const struct record *record);
 
 /* Returns the end of a later success that does not count because it lacked --once, or 0. */
 int64_t record_uncounted_success_ms(const struct record *record);
