@@ -37,6 +37,7 @@ abbreviations() {
     grep -qx -- '--do means --doctor' released
     grep -qx -- '--att means --attach' released
     grep -qx -- '--onc means --once' released
+    grep -qx -- '--atte means --attempts' released
     run ! grep -- '^--c ' released
     assert_equal "$(comm -23 <(sort -u released) <(sort -u present))" ''
 }

@@ -15,6 +15,18 @@ values() {
     "$1" --list --json | jq -c 'tostream | select(length == 2 and (.[0][-1] | IN("left_ms", "age_ms") | not))' | sort
 }
 
+# Asserts that the program lists each value that the release lists.
+assert_read_whole() {
+    values "$OLD" >released
+    values "$REDISLOCK_BIN" >present
+    assert_equal "$(comm -23 released present)" ''
+}
+
+# assert_record PROGRAM FILTER EXPECTED: asserts what the jq FILTER selects from the record of `job`.
+assert_record() {
+    assert_equal "$("$1" --status --json job | jq -c ".[0] | $2")" "$3"
+}
+
 read_records() {
     "$A" good true
     run -3 "$A" $'a b{c}%\t\xc3\xa4' -c 'exit 3'
@@ -24,10 +36,8 @@ read_records() {
     "$A" -s --acquire shared
     "$A" -S 2 --acquire slots
     run "$A" lost redis-cli -s "$SOCK" set lock:lost other
-    values "$OLD" >released
-    values "$REDISLOCK_BIN" >present
+    assert_read_whole
     assert_equal "$(grep -c '"name"' released)" 7
-    assert_equal "$(comm -23 released present)" ''
     run -75 "$B" rest true
     "$REDISLOCK_BIN" --status --within 1h good
 }
@@ -88,4 +98,80 @@ skip_done_job() { # URL
 @test "a job that one version has done is done for another one, also with several servers" {
     both_ways 0.2.0+ skip_done_job "$REDISLOCK_URL"
     both_ways 0.2.0+ skip_done_job "$URLS"
+}
+
+continue_history() {
+    local code
+    for code in {1..20}; do
+        "$A" job -c "exit $code" || assert_equal $? "$code"
+    done
+    run -137 "$A" job -c 'kill -KILL $PPID'
+    rcli del lock:job # the end of its lease
+    assert_read_whole
+    "$B" job true
+    assert_read_whole
+    assert_record "$A" '.history | map(.status) == [0, null, range(20; 2; -1)]' true
+    assert_record "$A" '[.failures, .unreported, .last_failure.status]' '[20,1,20]'
+}
+
+@test "another version continues a full history, and counts a run without a report once" {
+    both_ways 0.3.0+ continue_history
+}
+
+ask_from() { # HOST PROGRAM
+    unshare --uts sh -c 'hostname "$0" && exec "$1" --once 1h job true' "$@"
+}
+
+continue_hosts() {
+    ask_from web-1 "$A"
+    ask_from web-2 "$A"
+    assert_read_whole
+    ask_from web-3 "$B"
+    ask_from web-1 "$B"
+    assert_read_whole
+    assert_record "$A" '.hosts | map(.host)' '["web-1","web-3","web-2"]'
+}
+
+@test "another version continues the list of hosts" {
+    need_root 'to change the host name'
+    both_ways 0.3.0+ continue_hosts
+}
+
+continue_pause() {
+    "$A" job true
+    "$A" --pause 1h job
+    assert_read_whole
+    "$B" --unlock --force job
+    run -75 "$B" job true
+    assert_line_output paused
+    run -75 "$B" -s job true
+    run -0 "$B" --pause 2h job
+    assert_line_output 'replaced a pause'
+    "$A" --resume job
+    "$B" job true
+}
+
+@test "another version obeys, replaces and ends a pause, also with several servers" {
+    both_ways 0.3.0+ continue_pause
+    REDISLOCK_URL=$URLS both_ways 0.3.0+ continue_pause
+}
+
+attempt() { # PROGRAM STATUS COMMAND
+    "$1" --unlock --force job # ends the delay after a failure
+    run "-$2" "$1" --once 1h --attempts 2 job "$3"
+}
+
+continue_attempts() {
+    attempt "$A" 1 false
+    attempt "$B" 127 ./missing
+    attempt "$B" 1 false
+    attempt "$A" 75 true
+    assert_line_output '2 attempts without'
+    attempt "$B" 75 true
+    assert_line_output '2 attempts without'
+}
+
+@test "the attempts of both versions count together, also with several servers" {
+    both_ways 0.3.0+ continue_attempts
+    REDISLOCK_URL=$URLS both_ways 0.3.0+ continue_attempts
 }

@@ -2,7 +2,7 @@
 # A command line that worked with a release has the same status today, and prints at least the same JSON members, events,
 # metrics and variables.
 #
-# A row contains the releases that it applies to (all, one version, or VERSION+), the exit status, and a line for bash.
+# A row contains the releases that it applies to (all, VERSION, VERSION+ or !VERSION), the exit status, and a line for bash.
 # Each line of its output is a fact: the program may add facts, but must not lose any. lib/facts.bash has the functions.
 
 load ../lib/common
@@ -85,10 +85,10 @@ END
 
 @test "a lost lock has the status and events of each release" {
     assert_compatible <<'END'
-all    79  events -t 2 j -c 'redis-cli -s $SOCK set lock:j other; sleep 9'
-all    0   events -t 2 j -c 'redis-cli -s $SOCK del lock:j; until grep -q extended ev; do sleep 0.1; done' && shape <ev
-all    79  events -t 2 --no-restore j -c 'redis-cli -s $SOCK del lock:j; sleep 9'
-all    0   events -t 2 --on-lost warn j -c 'redis-cli -s $SOCK set lock:j x; until grep -q lost ev; do sleep 0.1; done'
+all    79  events -t 3 j -c 'redis-cli -s $SOCK set lock:j other; sleep 9'
+all    0   events -t 3 j -c 'redis-cli -s $SOCK del lock:j; until grep -q extended ev; do sleep 0.1; done' && shape <ev
+all    79  events -t 3 --no-restore j -c 'redis-cli -s $SOCK del lock:j; sleep 9'
+all    0   events -t 3 --on-lost warn j -c 'redis-cli -s $SOCK set lock:j x; until grep -q lost ev; do sleep 0.1; done'
 END
 }
 
@@ -171,22 +171,44 @@ END
 0.2.0+ 0   redislock -u 127.0.0.1:$PORT j true; redislock -u valkey://127.0.0.1:$PORT --status --within 1h j >/dev/null
 0.2.0+ 2   redislock j false; redislock --status --within 1h j >/dev/null
 0.2.0+ 3   down --status --within 1h j >/dev/null
-0.2.0+ 0   redislock j true; acquire; redislock --list --metrics | sed -E '/^# HELP/d; s/(seconds\{.*\}) [0-9.]+$/\1/'
+0.2.0+ 0   redislock j true; acquire; metrics
 0.2.0+ 0   redislock --max-runtime 50ms j sleep 9; json --list
 0.2.0+ 0   REDISLOCK_SLOTS=2 acquire -x; json --list
 END
 }
 
+@test "--pause and --resume work as in each release that has them" {
+    assert_compatible <<'END'
+0.3.0+ 75  redislock j true; redislock --pause 1h j >/dev/null; metrics; labels; json --status j; events j true
+0.3.0+ 75  redislock --pause 1h j >/dev/null; redislock --unlock --force j >/dev/null; redislock -s j true
+0.3.0+ 0   redislock --pause '1w 2D' j >/dev/null && redislock --resume j >/dev/null && events j true
+0.3.0+ 75  redislock -u "$URLS" --pause 1h j >/dev/null; json -u "$URLS" --status j; redislock -u "$URLS" j true
+0.3.0+ 0   redislock --resume j >/dev/null
+0.3.0+ 64  redislock --pause inf j
+END
+}
+
+@test "--attempts, the history and the syntax of files work as in each release that has them" {
+    assert_compatible <<'END'
+0.3.0+ 75  redislock --once 1h --attempts 1 j false; cli del lock:j; events --once 1h --attempts 1 j true
+0.3.0+ 0   redislock --once 1h --attempts 2 j false; cli del lock:j; redislock --once 1h --attempts 2 j true && labels && metrics
+0.3.0+ 64  redislock --attempts 1 j true
+0.3.0+ 0   redislock j -c 'kill -9 $PPID'; cli del lock:j; redislock j false; redislock --once 300d j true; labels; metrics; json --status j
+0.3.0+ 3   redislock --config missing --status --within 400d j >/dev/null
+0.3.0+ 0   printf 'export REDISLOCK_TTL=3m # lease\rREDISLOCK_QUIET=on\n' >conf; acquire --config conf && minutes
+END
+}
+
 @test "lines of 0.1.0 that 0.2.0 refused work again" {
     assert_compatible <<'END'
-0.1.0  0   acquire -E 0
-0.1.0  0   redislock --do >/dev/null
-0.1.0  75  acquire; redislock -E 0 --acquire j 2>&1 | grep -c 'held by'
-0.1.0  75  acquire; redislock -E 0 --attach=$$ j 2>&1 | grep -c 'held by'
-0.1.0  0   redislock -E 0 --attach=$$ j && cli exists lock:j
+!0.2.0 0   acquire -E 0
+!0.2.0 0   redislock --do >/dev/null
+!0.2.0 75  acquire; redislock -E 0 --acquire j 2>&1 | grep -c 'held by'
+!0.2.0 75  acquire; redislock -E 0 --attach=$$ j 2>&1 | grep -c 'held by'
+!0.2.0 0   redislock -E 0 --attach=$$ j && cli exists lock:j
 all    75  acquire; REDISLOCK_CONFLICT_EXIT_CODE=0 acquire
-0.1.0  0   redislock --unlock --force typo >/dev/null; redislock --list --json | jq length
-0.1.0  0   redislock j -c 'setsid -f redislock -w 30 j echo follow-up; sleep 1' | grep follow-up
+!0.2.0 0   redislock --unlock --force typo >/dev/null; redislock --list --json | jq length
+!0.2.0 0   redislock j -c 'setsid -f redislock -w 30 j echo follow-up; sleep 1' | grep follow-up
 END
 }
 
@@ -203,7 +225,7 @@ END
     NODES="$(redis_port n1) $(redis_port n2) $(redis_port n3)"
     export NODES
     assert_compatible <<'END'
-0.1.0  0   for port in $NODES; do REDISLOCK_URL=redis://127.0.0.1:$port redislock j true || exit; done
+!0.2.0 0   for port in $NODES; do REDISLOCK_URL=redis://127.0.0.1:$port redislock j true || exit; done
 END
 }
 
@@ -215,8 +237,8 @@ END
     ln -s ..data/{full.conf,redislock-password} volume
     chmod 777 volume
     assert_compatible <<'END'
-0.1.0  0   read_only volume redislock --config volume/full.conf j true
-0.1.0  0   read_only volume redislock --user cron --password-file volume/redislock-password j true
+!0.2.0 0   read_only volume redislock --config volume/full.conf j true
+!0.2.0 0   read_only volume redislock --user cron --password-file volume/redislock-password j true
 END
 }
 

@@ -98,7 +98,8 @@ hold_together() { # OPTION OTHER_OPTION KINDS
 
 succeed_before_waiters() {
     rm -f "$ROOM/order" "$ROOM/winner"
-    spawn winner "$A" --once 1h job -- "$WITNESS" --out "$ROOM/winner" --signals inf --exit-on USR1
+    ln -sf "$WITNESS" "$ROOM/sh" # another name than that of the waiters would cause a warning
+    spawn winner "$A" --once 1h job -- "$ROOM/sh" --out "$ROOM/winner" --signals inf --exit-on USR1
     wait_for_line "$ROOM/winner" '^ready'
     REDISLOCK_BIN=$(release_program 0.1.0) queue_up one job
     REDISLOCK_BIN=$B queue_up two --once 1h job
@@ -110,6 +111,22 @@ succeed_before_waiters() {
 
 @test "after a success with --once, a waiter of version 0.1.0 runs its job, and a waiter with --once does not" {
     both_ways 0.2.0+ succeed_before_waiters
+}
+
+resume_waiter() {
+    rm -f "$ROOM/order"
+    REDISLOCK_BIN=$B hold holder job
+    "$A" --pause 1h job
+    REDISLOCK_BIN=$B queue_up one job
+    let_go_quiet holder
+    is_queued "$one" job
+    "$A" --resume job
+    reap_all one
+    assert_served one
+}
+
+@test "a pause outlasts the holder of another version, and --resume starts its waiter" {
+    both_ways 0.3.0+ resume_waiter
 }
 
 @test "each release obeys a pause, and its waiter runs after --resume" {

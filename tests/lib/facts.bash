@@ -19,7 +19,7 @@ down() {
 
 # Prints the path, type and value of each member of the JSON on stdin.
 shape() {
-    jq -r 'def varies: IN("time", "start", "end", "pid", "fence", "left_ms", "age_ms", "duration_ms", "message");
+    jq -r 'def varies: IN("time", "start", "end", "pid", "fence", "left_ms", "age_ms", "paused_ms", "duration_ms", "message");
         ((objects | .event) // "") as $event | path(..) as $path | getpath($path)
         | "\($event) \($path) \(type) \((scalars | select($path[-1] | varies | not) | tojson) // "")"'
 }
@@ -44,6 +44,15 @@ variables() {
 
 minutes() {
     echo "minutes left: $((($(cli ttl lock:j) + 30) / 60))"
+}
+
+# Prints the labels of the lines of --status.
+labels() {
+    redislock --status j | sed -nE '/^  [a-z]/s/^  (.{13}).*/\1/p'
+}
+
+metrics() {
+    redislock --list --metrics | sed -E '/^# HELP/d; s/(seconds\{.*\}) [0-9.]+$/\1/'
 }
 
 wait_for_queue() {

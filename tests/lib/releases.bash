@@ -32,9 +32,10 @@ release_program() { # VERSION
     printf '%s\n' "$ROOT/build/previous/$1/redislock"
 }
 
-# releases_matching all|VERSION|VERSION+: prints these versions, the oldest first. Fails if there are none.
+# releases_matching all|VERSION|VERSION+|!VERSION: prints these versions, the oldest first. Fails if there are none.
 releases_matching() {
-    awk -v wanted="$1" '$1 "+" == wanted { wanted = "all" } wanted == "all" || wanted == $1 { print $1 }' \
+    awk -v wanted="$1" '$1 "+" == wanted { wanted = "all" }
+        wanted == "all" || wanted == $1 || (wanted ~ /^!/ && wanted != "!" $1) { print $1 }' \
         "$ROOT/tests/releases" | grep . || fail "tests/releases does not contain $1"
 }
 
