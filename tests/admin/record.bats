@@ -45,7 +45,7 @@ days_left() {
     lock --once 1ms job -- true
     lock --acquire job
     run -75 lock job -- true
-    run -75 lock -w 500ms job -- true
+    run -75 lock -w 100ms job -- true
     lock --unlock --done --force job
     assert_equal "$(days_left)" 736
 }

@@ -45,7 +45,7 @@ ran() {
     local name names=0
     while IFS= read -r name; do
         names=$((names + 1))
-        grep -qE "(example|example_to [^ ]+|unit|pairs|script|line_of) $name( |\"|\)|\$)" "$ROOT"/tests/{recipes,recipes-hosts,heavy/{moving-over,cron,systemd,fencing}}.bats ||
+        grep -qE "(example|example_to [^ ]+|unit|pairs|script|line_of) $name( |\"|\)|\$)" "$ROOT"/tests/{cli/{recipes,recipes-hosts},heavy/{moving-over,cron,systemd,fencing}}.bats ||
             fail "no suite runs the example $name"
     done < <(examples)
     ((names >= 20)) || fail "only $names examples were found"

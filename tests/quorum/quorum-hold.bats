@@ -4,6 +4,7 @@
 load ../lib/common
 load ../lib/locks
 load ../lib/servers
+load ../lib/gate
 load ../lib/trouble
 
 setup() {
@@ -47,15 +48,13 @@ setup() {
     refute_line_stderr 'lost'
 }
 
-# timing: a server must restart while the job runs for 2 s.
-# bats test_tags=timing
 @test "if one server returns during a run with --once and another one goes away, a majority stores the success" {
     redis_kill9 s3
-    spawn job "$REDISLOCK_BIN" -u "$URLS" -t 20 --once 1m job -- sleep 2
-    wait_until 10000 holds_on s1 lock:job
+    URL=$URLS runs job -t 20 --once 1m job
     redis_restart s3
     rcli_at s3 hset "$(state_key job)" running redislock1:0a:1:held:1:x >/dev/null # has not reported its end there
     redis_kill9 s2
+    finish job
     reap_quiet job 8000 # not 20 s
     [[ $(rcli_at s3 hget "$(state_key job)" once_host) == "$(hostname)" ]]
 }
@@ -144,12 +143,14 @@ setup() {
 @test "a server that was away at the start does not replace one that has lost its data" {
     redis_kill9 s3
     hold_all first -t 18 job
+    freeze "$first" # it would renew the lock as soon as s2 closes the connection
     redis_restart s3
     # s1 and s2 hold the lock. s2 loses its data, and another job runs on s2 and s3 before the first renewal.
     redis_restart s2
     run --separate-stderr quorum job -- printenv REDISLOCK_FENCE
     assert_status 0
     assert_equal "$(grep -c '"event":"extended"' "$ROOM/first.events")" 0
+    thaw "$first"
     reap first 60000
     assert_status 79
     assert_line_stderr 'lost the lock'

@@ -4,6 +4,7 @@
 load ../lib/common
 load ../lib/locks
 load ../lib/servers
+load ../lib/gate
 load ../lib/trouble
 
 setup() {
@@ -74,15 +75,14 @@ on_all() {
 }
 
 @test "a success with --once does not count if another run has had the lock on a majority" {
-    mkfifo "$ROOM/end"
-    spawn first "$REDISLOCK_BIN" -u "$URLS" --once 1h job -- sh -c "read -r _ <$ROOM/end"
+    URL=$URLS runs first --once 1h job
     wait_until 10000 holds_on s1 lock:job
     wait_until 10000 holds_on s3 lock:job
     rcli_at s2 flushall >/dev/null
     rcli_at s3 flushall >/dev/null
     run quorum --once 1h job -- false
     assert_status 1
-    echo >"$ROOM/end"
+    finish first
     reap first 30000
     assert_line_stderr 'the lock was lost'
     assert_equal "$(rcli_at s1 hget "$(state_key job)" once_request)" ''
@@ -90,19 +90,21 @@ on_all() {
 
 @test "a run with --once ends immediately if a server that has lost its data makes up the majority" {
     redis_kill9 s3
-    spawn job "$REDISLOCK_BIN" -u "$URLS" -t 30 --once 1h job -- sleep 2
+    URL=$URLS runs job -t 30 --once 1h job
     wait_until 10000 holds_on s1 lock:job
     wait_until 10000 holds_on s2 lock:job
     rcli_at s1 flushall >/dev/null
+    finish job
     reap_quiet job 10000 # not 30 s
 }
 
 @test "a run with --once ends immediately if one server has lost its data and another one does not answer" {
-    spawn job "$REDISLOCK_BIN" -u "$URLS" -t 30 --once 1h job -- sleep 2
+    URL=$URLS runs job -t 30 --once 1h job
     wait_until 10000 holds_on s1 lock:job
     wait_until 10000 holds_on s2 lock:job
     rcli_at s1 flushall >/dev/null
     redis_freeze s3
+    finish job
     reap_quiet job 12000 # not 30 s
     redis_thaw s3
     assert_equal "$(rcli_at s1 exists "$(state_key job)")" 1
