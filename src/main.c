@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "base/descriptor.h"
 #include "base/log.h"
+#include "base/secret.h"
 #include "cli/config.h"
 #include "cli/help.h"
 #include "command/command.h"
@@ -34,6 +35,10 @@ int main(int argc, char **argv, char **environment)
     /* Disables core files, and lets only root read our memory. Otherwise the command could read the
        lock's token and the passwords. */
     prctl(PR_SET_DUMPABLE, 0);
+    if (!secret_init()) {
+        log_error("cannot initialise libsodium");
+        return STATUS_OS;
+    }
 
     struct config config;
     char storage[LOG_LINE_MAX / 4];
