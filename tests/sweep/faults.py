@@ -12,6 +12,7 @@ from sites import Site
 from stage import NAME, TESTED, TTL_S, Stage
 
 SHORT_S = 1.0
+EARLIER = "earlier"  # the host that holds the lock in a snapshot
 EARLIER_TTL_S = 3
 
 # --- Faults of a request ---
@@ -206,10 +207,7 @@ async def prepare(fault: str, stage: Stage, sites: list[Site]) -> None:
             site.is_reusable = False
             await site.add_replica()
     if fault == "snapshot":
-        earlier = await stage.start("earlier", f"-t {EARLIER_TTL_S}")
+        earlier = await stage.start(EARLIER, f"-t {EARLIER_TTL_S}")
         for site in sites:
             stage.snapshots[site] = await site.primary.save()
         await earlier.finish()
-        for site in stage.sites:
-            if site.primary.is_running:
-                await site.primary.ask("FLUSHALL")

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import faults
+import past
 from cases import LAYOUTS, Case
 from injector import Injector, Point
 from program import Program
@@ -17,11 +18,12 @@ from sites import Pool
 from stage import ADMIN, TESTED, TTL_S, Stage
 
 LIMIT_S = 100
+HOSTS = (TESTED, "other", "next")
 Facts = dict[str, object]
 
 # Every scenario has these facts if there is no fault.
 SOUND: Facts = {"error": "", "overlap": False, "fences": "rising", "slow": False, "warning": "", "blocked": False,
-                "losses": 0, "unreported": 0}
+                "losses": 0, "unreported": 0, "past": True}
 
 
 @dataclass
@@ -46,39 +48,53 @@ def is_free(record: dict[str, Any]) -> bool:
     return record["waiting"] == 0 and kinds.isdisjoint({"held", "granted", "shared"})
 
 
+def without_past(record: dict[str, Any]) -> dict[str, Any]:
+    """Removes the runs that have ended before the scenario. The member "past" says whether yesterday's was there."""
+    hosts = (past.YESTERDAY, faults.EARLIER)
+    before = [run for run in record["history"] if run["host"] in hosts and run["status"] == 0]
+    return record | {
+        "past": any(run["host"] == past.YESTERDAY for run in before),
+        "runs": record["runs"] - len(before),
+        "history": [run for run in record["history"] if run not in before],
+        "hosts": [entry for entry in record["hosts"] if entry["host"] != past.YESTERDAY],
+    }
+
+
 def record_facts(records: list[dict[str, Any]], majority: int) -> Facts:
     """A server of a quorum may miss a run, but none may count one twice. So the fullest record counts."""
-    facts: Facts = {name: max(record[name] for record in records) for name in ("runs", "skips", "losses")}
+    records = [without_past(record) for record in records]
+    facts: Facts = {name: max(record[name] for record in records) for name in ("past", "runs", "skips", "losses")}
     of_once = [record["once"] for record in records if record["once"]]
     facts["unreported"] = max((once["unreported"] for once in of_once), default=0)
-    newest = [once for once in of_once if once["success"]] or of_once  # a success resets the failures
-    facts["failures"] = max((once["failures"] for once in newest), default=0)
+    newest = [once for once in of_once if once["success"] and once["success"]["host"] != past.YESTERDAY]
+    facts["failures"] = max((once["failures"] for once in newest or of_once), default=0)  # a success resets them
     facts["blocked"] = sum(map(is_free, records)) < majority
-    if "history" in records[0]:
-        history = max((record["history"] for record in records), key=len)
-        facts["history"] = ", ".join(f"{run['host']} {run['status']}" for run in history)
-        facts["hosts"] = ", ".join(sorted({entry["host"] for record in records for entry in record["hosts"]}))
+    history = max((record["history"] for record in records), key=len)
+    facts["history"] = ", ".join(f"{run['host']} {run['status']}" for run in history)
+    facts["hosts"] = ", ".join(sorted({entry["host"] for record in records for entry in record["hosts"]}))
     return facts
 
 
 async def run_facts(stage: Stage) -> Facts:
     facts: Facts = {"overlap": stage.has_overlap}
     facts["fences"] = "rising" if stage.fences == sorted(set(stage.fences)) else "not rising"
-    for host in (TESTED, "other", "next"):
+    for host in HOSTS:
         if run := stage.runs.get(host):
-            facts[host] = "ran, " * run.events.count("job") + f"exit {await run.process.status()}"
-    lines = stage.runs[TESTED].lines
-    if not re.search("exit [01]$", str(facts[TESTED])):
-        lines = []  # they explain the exit status
+            end = f"exit {await run.process.status()}" if run.process.ended.is_set() else "no exit"
+            facts[host] = "ran, " * run.events.count("job") + end
+    # With any other status, the messages explain it.
+    lines = stage.runs[TESTED].lines if re.search("exit [01]$", str(facts.get(TESTED))) else []
     facts["warning"] = "\n".join(line for line in lines if line.startswith("redislock:"))
     return facts
 
 
 async def set_up(case: Case, stage: Stage) -> None:
-    layout = LAYOUTS[case.layout]
+    scenario, layout = SCENARIOS[case.scenario], LAYOUTS[case.layout]
     for site in stage.sites[:layout.count - layout.down]:
         await site.reset(stage.program.scripts.values())
     stage.publish_addresses()
+    if scenario.has_past:
+        await past.store(stage, scenario.past_options)
     for step, targets in zip(case.steps, layout.targets):
         await faults.prepare(step.fault, stage, [stage.sites[index] for index in targets])
 
@@ -112,7 +128,7 @@ async def play(case: Case, program: Program, pool: Pool) -> Result:
     try:
         await asyncio.wait_for(observe(stage, result), LIMIT_S)
     except (asyncio.TimeoutError, ValueError, *NO_ANSWER) as error:
-        result.facts = {"error": repr(error), "overlap": stage.has_overlap}
+        result.facts = {"error": repr(error), **await run_facts(stage)}
     finally:
         result.messages = [f"{host}: {line}" for host, run in stage.runs.items() for line in run.lines
                            if line.startswith("redislock:")]

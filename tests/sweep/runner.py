@@ -9,10 +9,9 @@ from collections.abc import Iterable
 
 from cases import Case
 from exceptions import explain
-from faults import LOSE_LOCK
 from program import Program
-from result import SOUND, Facts, Result, play
-from scenarios import SCENARIOS
+from result import HOSTS, SOUND, Facts, Result, play
+from scenarios import NO_JOB, RAN, SCENARIOS
 from sites import Pool
 
 START_INTERVAL_S = 0.01
@@ -27,6 +26,18 @@ async def wait_for_processor(seconds: float) -> None:
         await asyncio.sleep(seconds)
         if time.monotonic() - began < seconds + LAG_MAX_S:
             return
+
+
+def count_jobs(facts: Facts) -> int:
+    return sum(str(facts.get(host)).count("ran, ") for host in HOSTS)
+
+
+def breaks_promise(wrong: Facts, expected: Facts) -> bool:
+    """Returns true for results that the timeouts of a busy machine do not excuse."""
+    facts = expected | wrong
+    has_second_job = count_jobs(facts) > count_jobs(expected)
+    is_done_without_success = NO_JOB in wrong.values() and RAN not in facts.values()
+    return "overlap" in wrong or "fences" in wrong or has_second_job or is_done_without_success
 
 
 class Runner:
@@ -47,11 +58,8 @@ class Runner:
         return explain(result, self._expected(result.case))[0]
 
     def _may_be_noise(self, result: Result) -> bool:
-        """A busy machine adds timeouts to a case. They never explain an overlap, unless a server has lost the lock."""
         wrong = self._wrong(result)
-        case = result.case
-        loses_lock = case.scenario == "rolling-restart" or any(step.fault in LOSE_LOCK for step in case.steps)
-        return bool(wrong) and (loses_lock or wrong.keys().isdisjoint({"overlap", "fences"}))
+        return bool(wrong) and not breaks_promise(wrong, self._expected(result.case))
 
     async def _play_all(self, cases: Iterable[Case], interval_s: float) -> dict[Case, Result]:
         tasks = {}

@@ -25,6 +25,11 @@ class Scenario:
     faults: Collection[str] = field(default_factory=lambda: set(FAULTS) - {"long-restart"})
     points: Collection[str] = ()  # if given, only these get faults
     layouts: Collection[str] = ()
+    has_past: bool = True  # see past.py
+
+    @property
+    def past_options(self) -> str:
+        return ONCE if "--once" in self.options else "-s" if "-s" in self.options.split() else ""
 
 
 async def alone(stage: Stage, options: str) -> None:
@@ -146,6 +151,8 @@ SCENARIOS = {
     "shared": Scenario(alone, "-s", {"tested": RAN, "next": RAN}),
     "min-hold": Scenario(alone, "--min-hold 1h", {"tested": RAN, "next": HELD}),
     "once": Scenario(alone, ONCE, {"tested": RAN, "next": NO_JOB, "hosts": "tested"}, ONCE),
+    "first-run": Scenario(alone, ONCE, {"tested": RAN, "next": NO_JOB, "hosts": "tested", "past": False}, ONCE,
+                          faults=set(FAULTS) - {"long-restart", "snapshot"}, has_past=False),
     "once-done": Scenario(after_other, ONCE, {"tested": NO_JOB, "other": RAN, "next": NO_JOB}, ONCE),
     "once-wait": Scenario(behind_other, f"{ONCE} {WAIT}",
                           {"tested": NO_JOB, "other": RAN, "next": NO_JOB, "hosts": "other, tested"}, ONCE),
@@ -154,7 +161,7 @@ SCENARIOS = {
     "silent-holder": Scenario(behind_silent_holder, WAIT, {"tested": RAN, "other": RAN, "next": RAN},
                               seconds=RENEWAL_S, faults=LOSE_LOCK, points=["acquire2", "queue"]),
     "newcomer": Scenario(newcomer, "", {"tested": RAN, "other": HELD, "next": RAN}, faults=LOSE_RECORD, points=["job"]),
-    "rolling-restart": Scenario(rolling_restart, "-t 60", {"tested": RAN, "other": HELD, "next": RAN},
+    "rolling-restart": Scenario(rolling_restart, "-t 60", {"tested": RAN, "other": HELD, "next": RAN, "past": False},
                                 seconds=6, faults=(), layouts=["1of3"]),
     "takeover": Scenario(failing_before_other, f"{BRIEFLY_ONCE} {WAIT} --attempts 2",
                          {"tested": FAILED, "other": RAN, "next": NO_JOB, "history": "other 0, tested 1"}, ONCE,

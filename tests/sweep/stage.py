@@ -34,6 +34,10 @@ class Stage:
         self._names = Path(tempfile.mkdtemp(dir=folder))
         self._tasks: list[asyncio.Task[None]] = []
 
+    @property
+    def primaries(self) -> list[Server]:
+        return [site.primary for site in self.sites if site.primary.is_running]
+
     def _route(self, index: int, is_tested: bool) -> Callable[[Server], str]:
         return self.proxies[index].route if is_tested else lambda server: server.address
 
@@ -76,9 +80,9 @@ class Stage:
         await run.until("job", "waiting")
         return run
 
-    async def run(self, host: str, options: str = "") -> None:
-        """Makes a whole run with a job that succeeds at once."""
-        await self._start(host, options, self._on_job).finish()
+    async def run(self, host: str, options: str = "") -> int:
+        """Makes a whole run with a job that succeeds at once, and returns its exit status."""
+        return await self._start(host, options, self._on_job).finish()
 
     async def administer(self, host: str, options: str) -> Run:
         run = self._start(host, options, None)
