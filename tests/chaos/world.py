@@ -39,6 +39,15 @@ def now_ns():
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
+def find_redis_server():
+    """Returns the absolute path of the program that REDIS_SERVER names, or of redis-server."""
+    name = os.environ.get("REDIS_SERVER") or "redis-server"
+    path = shutil.which(name)
+    if path is None:
+        raise FileNotFoundError(f"cannot find the server '{name}'")
+    return os.path.abspath(path)
+
+
 def tool(*words, text=None, check=True):
     done = subprocess.run(words, input=text, text=True, capture_output=True, check=False)
     if check and done.returncode != 0:
