@@ -63,12 +63,12 @@ lint-cppcheck: $(BUILD)/lua/scripts.h
 		constParameterCallback truncLongCastAssignment normalCheckLevelMaxBranches) \
 		--error-exitcode=1 -D_GNU_SOURCE -Isrc -I$(BUILD) src
 
-# A script does not use all functions of the files that it includes.
+# A script does not use all variables of the files that it includes.
 lint-lua: $(BUILD)/lua/scripts.h
 	luac -p $(BUILD)/lua/*.lua
 	luacheck --quiet --no-color tests/lua54
 	luacheck --quiet --no-color --std lua51 --read-globals redis KEYS ARGV \
-		--ignore $$(sed -n 's,^local function \([a-z_]*\).*,211/\1,p' src/lua/lib/*.lua) -- $(BUILD)/lua/*.lua
+		--ignore $$(sed -n -E 's,^local (function )?([A-Za-z_]+).*,2[13]1/\2,p' src/lua/lib/*.lua) -- $(BUILD)/lua/*.lua
 
 lint-python:
 	$(quiet)flake8 $(filter-out $(exempt),$(python_files))

@@ -15,7 +15,7 @@
 #define KEYS_NAME_MAX   512
 #define KEYS_LENGTH_MAX (2 * KEYS_PREFIX_MAX + 3 * KEYS_NAME_MAX + TOKEN_LENGTH + 32)
 
-/* The order in which the scripts expect the keys; see src/lua/lib/lock.lua. */
+/* The order in which the scripts expect the keys; see src/lua/lib/base.lua. */
 enum keys_part {
     KEYS_LOCK,      /* string: the value of the exclusive holder */
     KEYS_STATE,     /* hash: fencing token, counters, last run */

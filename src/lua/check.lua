@@ -1,28 +1,39 @@
 -- CHECK: finds out whether a holder still holds the lock. Does not change anything.
 --
--- KEYS  1 to 4 as in lib/lock.lua
--- ARGV  1 the client's time   2 the holder's value, or ""   3 its fencing token, if 2 is ""
+-- KEYS  1 to 4 as in lib/base.lua
 -- Reply {"OK", its value, rest of its lease} | {"GONE"} | {"TAKEN", value of another holder, rest of its lease}
+local wanted_value = ARGV[2] -- or ""
+local wanted_fence = tonumber(ARGV[3]) -- used if there is no value
 
--- include lock
-local function is_wanted(value)
-  if ARGV[2] ~= '' then
-    return value == ARGV[2]
+-- include base
+-- include value
+-- include holders
+
+local function is_wanted(text)
+  if wanted_value ~= '' then
+    return text == wanted_value
   end
-  return string.match(value, '^redislock1:%x+:(%d+):') == ARGV[3]
+  local holder = parse_value(text)
+  return holder.token and holder.fence == wanted_fence
 end
 
-local value = redis.call('GET', KEYS[1])
-if value and is_wanted(value) then
-  return {'OK', value, redis.call('PTTL', KEYS[1])}
+local function confirm_if_exclusive()
+  return read_lock() and is_wanted(read_lock()) and {'OK', read_lock(), redis.call('PTTL', KEYS[1])}
 end
-local holders = redis.call('ZRANGEBYSCORE', KEYS[4], now(), '+inf', 'WITHSCORES')
-for i = 1, #holders, 2 do
-  if is_wanted(holders[i]) then
-    return {'OK', holders[i], holders[i + 1] - now()}
+
+local function confirm_if_shared()
+  local holders = redis.call('ZRANGEBYSCORE', KEYS[4], now(), '+inf', 'WITHSCORES')
+  for i = 1, #holders, 2 do
+    if is_wanted(holders[i]) then
+      return {'OK', holders[i], holders[i + 1] - now()}
+    end
   end
 end
-if value then
-  return {'TAKEN', value, redis.call('PTTL', KEYS[1])}
+
+local function report_loss()
+  return read_lock() and {'TAKEN', read_lock(), redis.call('PTTL', KEYS[1])} or {'GONE'}
 end
-return {'GONE'}
+
+return confirm_if_exclusive()
+    or confirm_if_shared()
+    or report_loss()

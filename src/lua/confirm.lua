@@ -1,27 +1,47 @@
 -- CONFIRM: begins a run after a majority of servers has voted for it. Stores the largest fencing token and number of
 -- attempts of these servers. Any two majorities have a server in common, so the next run gets even larger ones.
 --
--- KEYS  1 to 4 as in lib/lock.lua
+-- KEYS  1 to 4 as in lib/base.lua
 -- Reply {"OK", the last fencing token of this server} | {"GONE"}
-local vote, our_value, ttl_ms = ARGV[2], ARGV[3], ARGV[4] -- the values differ only in the fencing token
-local once_ms, age_ms = tonumber(ARGV[5]), tonumber(ARGV[6]) -- DUR of --once, or 0; time since the run was requested
-local our_attempt, first_age_ms = tonumber(ARGV[7]), tonumber(ARGV[8]) -- as in the reply of ACQUIRE
+local run = {
+  vote = ARGV[2],
+  value = ARGV[3], -- differs from the vote only in the fencing token
+  ttl = ARGV[4],
+  window = tonumber(ARGV[5]), -- DUR of --once, or 0
+  age = tonumber(ARGV[6]), -- the time since the run was requested
+  attempt = tonumber(ARGV[7]), -- this and the next one are from the reply of ACQUIRE
+  first_age = tonumber(ARGV[8]),
+}
 
--- include lock
+-- include base
+-- include value
+-- include record
+-- include current
+-- include older
+-- include holders
 -- include history
 -- include once
+-- include attempts
 -- include begin
-if not replace_holder(vote, our_value, ttl_ms) and not replace_holder(our_value, our_value, ttl_ms) then
-  return {'GONE'}
+
+local us = parse_value(run.value)
+
+-- A repeated request finds the value instead of the vote.
+local function replace_vote()
+  return replace_holder(run.vote, us.text, run.ttl) or replace_holder(us.text, us.text, run.ttl)
 end
-local _, fence = parse_value(our_value)
-local largest = digits(math.max(last_number('fence'), tonumber(fence)))
-set_state('fence', largest)
-local current = get_state('current')
-if current ~= our_value then
-  begin_run(our_value, current, age_ms, once_ms)
+
+local function confirm()
+  local largest = digits(math.max(get_number(FIELD.last_fence), us.fence))
+  set_fields(FIELD.last_fence, largest)
+  if get_field(FIELD.current_run) ~= us.text then
+    begin_run(us, run.age, run.window)
+  end
+  if run.window > 0 then
+    raise_attempts(us, run.attempt, run.first_age, run.window)
+  end
+  return {'OK', largest}
 end
-if once_ms > 0 then
-  raise_attempts(our_value, our_attempt, first_age_ms, once_ms)
-end
-return {'OK', largest}
+
+return replace_vote() and confirm()
+    or {'GONE'}

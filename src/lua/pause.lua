@@ -1,33 +1,39 @@
 -- PAUSE: keeps all runs from starting for some time. It replaces an earlier pause, and does not affect the holders.
 --
--- KEYS  see lib/lock.lua
+-- KEYS  see lib/base.lua
 -- Reply {"OK", the time that the replaced pause had left, or 0}
 local request_id = string.sub(ARGV[2], 1, 16) .. ' ' -- random, and the same if the request is repeated
 local duration = tonumber(ARGV[3])
 local administrator = ARGV[4] -- the TAIL of the value
+
+-- include base
+-- include value
+-- include record
+-- include holders
+-- include queue
+
 local REQUESTS_KEPT = 8
 
--- include lock
--- include queue
-local _, failure = read_lock()
-if failure then
-  return failure
-end
-
 -- A copy of this request that arrives late must not undo a later --pause or --resume.
-local requests = get_state('pauses')
-if string.find(requests, request_id, 1, true) then
-  return {'OK', 0}
+local function ignore_if_repeated()
+  return string.find(get_field(FIELD.pause_ids), request_id, 1, true) and {'OK', 0}
 end
 
-local value = 'redislock1::0:residue:' .. digits(now()) .. ':' .. administrator
-local earlier, rest = find_pause()
-keep_state(STATE_TTL) -- first, so that the other writes are accepted if the memory is full
-set_shared_holder(value, duration)
-if earlier and earlier ~= value then
-  redis.call('ZREM', KEYS[4], earlier)
-  wake_first() -- the new pause may end sooner
+local function pause()
+  local text = format_value({fence = 0, kind = 'residue', start = now(), tail = administrator})
+  local earlier, rest = find_pause()
+  keep_record(RECORD_TTL) -- first, in case the memory is full
+  set_shared_holder(text, duration)
+  if earlier and earlier ~= text then
+    redis.call('ZREM', KEYS[4], earlier)
+    wake_first() -- the new pause may end sooner
+  end
+  local earlier_ids = string.sub(get_field(FIELD.pause_ids), 1, (REQUESTS_KEPT - 1) * #request_id)
+  set_fields(FIELD.pause_ids, request_id .. earlier_ids)
+  keep_record(duration) -- --list finds the pause by this key
+  return {'OK', rest}
 end
-set_state('pauses', request_id .. string.sub(requests, 1, (REQUESTS_KEPT - 1) * #request_id))
-keep_state(duration) -- --list finds the pause by this key
-return {'OK', rest}
+
+return refuse_if_not_a_lock()
+    or ignore_if_repeated()
+    or pause()

@@ -2,15 +2,16 @@
 -- new holder removes the expired ones first.
 --
 -- KEYS  1 the holders
--- ARGV  1 our value   2 TTL
 -- Reply {"OK"} | {"GONE"}
-if not redis.call('ZSCORE', KEYS[1], ARGV[1]) then
+local our_value, ttl = ARGV[1], tonumber(ARGV[2])
+
+if not redis.call('ZSCORE', KEYS[1], our_value) then
   return {'GONE'}
 end
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 -- The set must not expire before its last holder. PEXPIRE comes first: Redis accepts it even if the memory is full, and
 -- then it also accepts ZADD.
-redis.call('PEXPIRE', KEYS[1], math.max(redis.call('PTTL', KEYS[1]), ARGV[2] + 1000))
-redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[1])
+redis.call('PEXPIRE', KEYS[1], math.max(redis.call('PTTL', KEYS[1]), ttl + 1000))
+redis.call('ZADD', KEYS[1], now + ttl, our_value)
 return {'OK'}

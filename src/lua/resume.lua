@@ -1,11 +1,14 @@
 -- RESUME: ends the pause that an administrator has seen, but not a newer one, and wakes the first waiter.
 --
--- KEYS  see lib/lock.lua
+-- KEYS  see lib/base.lua
 -- Reply {"OK", 1 if there is another pause, otherwise 0}
 local seen = ARGV[2] -- the value of the pause, or ""
 
--- include lock
+-- include base
+-- include value
+-- include holders
 -- include queue
+
 if redis.call('ZREM', KEYS[4], seen) == 1 then
   wake_first()
 end

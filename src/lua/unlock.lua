@@ -1,37 +1,51 @@
 -- UNLOCK: removes the holders that an operator has seen, but no newer ones, and not a pause.
 --
--- KEYS  see lib/lock.lua
+-- KEYS  see lib/base.lua
 -- Reply {"OK", number of removed holders}
 local done_host = ARGV[2] -- the host from which the job of --once is marked as done, or ""
 local FIRST_HOLDER = 3 -- this argument and the following ones are the values of the holders
 local request_id = ARGV[1] .. ':' .. #ARGV .. ':' .. #done_host .. ':' -- a repetition has the same time
 
--- include lock
+-- include base
+-- include value
+-- include record
+-- include holders
 -- include queue
--- include history
 -- include once
-local removed = 0
-for i = FIRST_HOLDER, #ARGV do
-  if not is_pause(ARGV[i]) and remove_holder(ARGV[i]) then
-    removed = removed + 1
-    clear_running(parse_value(ARGV[i]) or '')
+
+-- Returns the number of holders that were still there.
+local function remove_holders()
+  local removed = 0
+  for i = FIRST_HOLDER, #ARGV do
+    if not is_pause(ARGV[i]) and remove_holder(ARGV[i]) then
+      removed = removed + 1
+      clear_once_holder(parse_value(ARGV[i]).token or '')
+    end
   end
+  return removed
 end
-local earlier_id, earlier_count = string.match(get_state('unlocked'), '^(.*:)(%d+)$')
-if removed == 0 and earlier_id == request_id then
-  return {'OK', tonumber(earlier_count)}
+
+-- FIELD.unlock_id is the ID of the last request, followed by the number in its reply.
+local function answer_if_repeated(removed)
+  local earlier_id, earlier_removed = string.match(get_field(FIELD.unlock_id), '^(.*:)(%d+)$')
+  return removed == 0 and earlier_id == request_id and {'OK', tonumber(earlier_removed)}
 end
-set_record('unlocked', request_id .. digits(removed))
--- With a larger fencing token, a removed holder cannot restore its key. This would also affect a newer holder, so
--- it is left out if there is one.
-if redis.call('EXISTS', KEYS[1]) == 0 then
-  set_state('fence', digits(math.max(last_number('fence') + 1, now())))
+
+local function open_lock(removed)
+  force_fields(FIELD.unlock_id, request_id .. digits(removed))
+  -- With a larger fencing token, a removed holder cannot restore its key. This would also affect a newer holder, so
+  -- it is left out if there is one.
+  if redis.call('EXISTS', KEYS[1]) == 0 then
+    set_fields(FIELD.last_fence, digits(next_fence()))
+  end
+  pass_on()
+  if done_host ~= '' then
+    set_done({requested = now(), host = done_host, ended = now(), duration = -1})
+    wake_all()
+  end
+  return {'OK', removed}
 end
-if done_host ~= '' then
-  set_done(0, done_host, digits(now()), '-1', '')
-end
-pass_on()
-if done_host ~= '' then
-  wake_all()
-end
-return {'OK', removed}
+
+local removed = remove_holders()
+return answer_if_repeated(removed)
+    or open_lock(removed)

@@ -284,7 +284,7 @@ fence() {
 # Redis returns the microseconds without leading zeros, and most runs have six digits.
 @test "the start of a lock is correct in ms, however many digits the microseconds have" {
     local now
-    now=$(sed -n '/^local time$/,/^end/p' "$ROOT/src/lua/lib/lock.lua")
+    now=$(sed -n '/^local time$/,/^end/p' "$ROOT/src/lua/lib/base.lua")
     assert_equal "$(rcli eval "
         local results = {}
         for _, micros in ipairs({'0', '7', '999', '1000', '12345', '100000', '999999'}) do

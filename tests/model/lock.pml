@@ -156,7 +156,7 @@ inline key_clear()
     key_granted = 0
 }
 
-/* add_holder of lib/lock.lua */
+/* add_holder of lib/holders.lua */
 inline add_holder(token, granted, ttl)
 {
     new_number = last + 1;

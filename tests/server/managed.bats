@@ -87,7 +87,7 @@ waits_by() {
     redis_start
     "$ROOT/src/lua/embed" "$ROOT/src/lua" "$ROOM/lua"
     run rcli eval "local redis = setmetatable({__readonly = true}, {__index = redis})
-        $(<"$ROOM/lua/acquire.lua")" 1 lock:job
+        $(<"$ROOM/lua/acquire.lua")" 1 lock:job 0 entry
     [[ $output == *'NOTATOMIC Garnet'* ]] || fail "$output"
     talker_start --repeat-last 'reply -ERR NOTATOMIC Garnet does not run scripts atomically'
     URL=$TALKER_URL run --separate-stderr lock job -- touch "$ROOM/ran"

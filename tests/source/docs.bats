@@ -279,9 +279,7 @@ without_numbers() {
 
 # Prints the fields of the state that the scripts read or write.
 fields_of_scripts() {
-    cat "$ROOT"/src/lua/*.lua "$ROOT"/src/lua/lib/*.lua | sed -zE "s/,\n/,/g; s/[=~]= '[a-z ]*'//g" |
-        grep -oE "(KEYS\[2\], |(set_state|set_record|record_run)\()'.*|(get_state|count|last_number)\('[a-z_]+'" |
-        grep -oE "'[a-z_]+'" | tr -d "'" | sort -u
+    sed -nE "/^local FIELD/,/^}/ s/^  [a-z_]+ = '([a-z_]+)'.*/\1/p" "$ROOT/src/lua/lib/record.lua" | sort
 }
 
 @test "the manual page describes every field of the state, with its first version" {

@@ -46,6 +46,19 @@ refuses() { # MESSAGE
     [ "$output" = 1 ]
 }
 
+@test "a function is left out unless the script calls it, directly or through another one" {
+    script one 'local function inner()' 'end' 'local function idle()' '  if a then' '  end' 'end' \
+        'local function unused(a, b)' '  idle()' 'end' 'local function outer()' '  inner()' 'end' 'outer() -- unused'
+    "$EMBED" "$IN" "$OUT"
+    embedded_is one 'local function inner()' 'end' 'local function outer()' 'inner()' 'end' 'outer()'
+}
+
+@test "each function in src/lua is used by a script" {
+    "$EMBED" "${EMBED%/*}" "$OUT"
+    diff <(grep -rho '^local function [a-z_]*' "${EMBED%/*}" | sort -u) \
+        <(grep -ho '^local function [a-z_]*' "$OUT"/*.lua | sort -u)
+}
+
 @test "the C code contains the same bytes, with the correct length and SHA1" {
     script re-lease 'local t = {"a\\b??=", '"'\"'"', "	"}' 'return t[1] % 2'
     "$EMBED" "$IN" "$OUT"

@@ -1,47 +1,41 @@
--- Records the request and the beginning of a run. A script includes this file after once.lua.
+-- Records the beginning of a run, and takes it back if the command is not started.
 
--- Stores that the run with the value `before`, if there is one, has lost the lock to `value` without a report.
-local function note_no_report(before, value)
-  local fence, start, _, host, program = describe(before)
-  local history = fence and fence ~= describe(value) and get_state('history')
-  if history and not find_run(history, fence) then
-    local line = fence .. ':' .. start .. ':::' .. host .. ':' .. program
-    -- Version 0.2.0 counts only in "unreported", and may have counted this run.
-    local by_older = last_number('unreported') - (get_state('unreported_run') == before and 1 or 0)
-    local total = math.max(last_number('no_reports'), by_older) + 1
-    set_record('history', add_line(history, line), 'last_no_report', line, 'no_reports', digits(total))
+-- Stores that the run of `earlier`, if there is one, has lost the lock to `holder` without a report.
+local function note_crash(earlier, holder)
+  if earlier.token and earlier.fence ~= holder.fence and not find_line(earlier) then
+    local line = format_line(earlier)
+    force_fields(FIELD.history, add_line(get_field(FIELD.history), line), FIELD.last_crash_line, line,
+                 FIELD.crashes_total, digits(crashes_before(earlier) + 1))
   end
 end
 
--- Stores the last request of --once, its result, and further fields. A repeated request keeps its time.
-local function note_request(token, tail, age, window, result, ...)
-  if parse_value(get_state('request')) == token then
-    return set_record('request_result', result, ...)
-  end
-  local requested = digits(now() - age)
-  local hosts, host = get_state('hosts'), string.match(tail, '^%d+(:[^:]*)')
-  local at = string.find(hosts, host .. '\n', 1, true)
-  local before = at and tonumber(string.sub(hosts, at - #requested, at - 1)) or 0
-  if before < now() - age or before > now() then
-    hosts = add_line(hosts, requested .. host, at)
-  end
-  set_record('request', 'redislock1:' .. token .. ':0:held:' .. requested .. ':' .. tail, 'request_result', result,
-             'hosts', hosts, ...)
-  keep_for(window)
-end
-
--- Stores that a run begins; without --once, `window` is 0. `last` is the field "current".
-local function begin_run(value, last, age, window)
-  note_no_report(last, value)
+-- Without --once, `window` is 0.
+local function begin_run(holder, age, window)
+  note_crash(current_run(), holder)
   if window == 0 then
-    return set_record('current', is_exclusive_run(value) and value or 'ended:0:')
+    force_fields(FIELD.current_run, is_exclusive_run(holder) and holder.text or format_ended({fence = 0}))
+    return
   end
-  local before = get_state('running')
-  if before ~= '' and describe(before) ~= describe(value) then
-    note_no_report(before, value) -- version 0.2.0 does not set "current"
-    count('unreported')
-    set_record('unreported_run', before)
+  local earlier = parse_value(get_field(FIELD.once_holder))
+  if earlier.text ~= '' and earlier.fence ~= holder.fence then
+    note_crash(earlier, holder) -- it need not be the current run
+    count(FIELD.once_crashes_total)
+    force_fields(FIELD.once_crashed_holder, earlier.text)
   end
-  note_request(parse_value(value), string.match(value, '^:%d+:%w+:%d+:(.*)', 52), age, window, 'started',
-               'current', value, 'running', value)
+  note_request(holder, age, window, 'started')
+  force_fields(FIELD.current_run, holder.text, FIELD.once_holder, holder.text)
+end
+
+-- Takes back begin_run and the attempt, if they belong to `token`.
+local function undo_run(token)
+  local current = current_run()
+  if current.token == token then
+    force_fields(FIELD.current_run, format_ended({fence = current.fence}))
+  end
+  if clear_once_holder(token) then
+    take_back_attempt()
+    if is_last_request(token) then
+      force_fields(FIELD.last_request_result, 'not started')
+    end
+  end
 end
