@@ -3,7 +3,7 @@
 bench_tools := $(patsubst tests/bench/%.c,$(BUILD)/bench/%,$(wildcard tests/bench/*.c)) $(BUILD)/bench/bare-static
 
 .PHONY: bench bench-docs run-bench bench-tools
-bench: ## compare the cost of redislock with flock(1) (SECTIONS=goals: only the main figures)
+bench: ## compare the cost of redislock with a release and with flock(1) (SECTIONS=goals: only the main figures)
 	@tools/deps demo
 	@tests/tools/previous || [ $$? -eq 2 ]
 	@$(MAKE) --no-print-directory static

@@ -119,6 +119,11 @@ wait_until() {
     done
 }
 
+# on_host NAME COMMAND...: runs COMMAND with this host name. Fails without user namespaces.
+on_host() {
+    unshare -ru sh -c 'hostname "$0" && exec "$@"' "$@"
+}
+
 rcli() {
     redis-cli -s "$socket" "$@"
 }

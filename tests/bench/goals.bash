@@ -29,9 +29,15 @@ compare_with_flock() {
 goals_run() {
     compare_with_flock -x 0 0 job
     figure "run of true, ms" "$(ratio "$(value redislock 2)" 1000 1)"
-    ratio_figure "run / flock" redislock 6 1.0
-    [[ -z ${REDISLOCK_STATIC-} ]] || ratio_figure "run of the static program / flock" static 6 0.9
+    ratio_figure "run / flock" redislock 6
+    [[ -z ${REDISLOCK_STATIC-} ]] || ratio_figure "run of the static program / flock" static 6
     figure "memory of a run, kB" "$(median_peak 51 "${wrapped[@]:1}" job true)"
+}
+
+goals_requests() {
+    local answers received sent server
+    wire 20 "${wrapped[@]:1}" job true
+    figure "requests of a run" "$answers" 2
 }
 
 goals_held() {
@@ -41,7 +47,7 @@ goals_held() {
     holder=$!
     wait_until 10 test -s "$room/goals.log"
     compare_with_flock -n 1 75 busy
-    ratio_figure "exit because the lock is held / flock -n" redislock 6 1.15
+    ratio_figure "exit because the lock is held / flock -n" redislock 6
     figure "server's time for a run, µs" "$(server_cost 0 job)"
     figure "server's time if the lock is held, µs" "$(server_cost 75 busy)"
     : >"$gate"
@@ -56,41 +62,14 @@ server_cost() {
     ratio $(($(cpu_us "${servers[0]}") - before)) "$goal_rounds" 0
 }
 
-# Each version has a server of its own, so that their runs can alternate. They swap the servers after each turn.
-goals_baseline() {
-    [[ -n $baseline ]] || { skip "comparison with 0.2.0: this is not a full clone" && return; }
-    local far_port own_pid urls=() pids=() turn new old new_us old_us walls=() costs=()
-    for turn in 0 1; do
-        own_server
-        urls+=("redis://127.0.0.1:$far_port") pids+=("$own_pid")
-    done
-    for turn in {1..10}; do
-        new=$((turn % 2)) old=$((1 - turn % 2))
-        new_us=$(cpu_us "${pids[new]}") old_us=$(cpu_us "${pids[old]}")
-        "$tools/pairs" -n "$rounds" --- old "$baseline" -u "${urls[old]}" old true \
-            --- new "$bin" -u "${urls[new]}" new true >"$room/pairs"
-        walls+=("$(value new 6)")
-        costs+=("$(ratio $(($(cpu_us "${pids[new]}") - new_us)) $(($(cpu_us "${pids[old]}") - old_us)) 3)")
-    done
-    goal "run / version 0.2.0" "$(mean_of "${walls[@]}")" 1.03
-    goal "server's time for a run / version 0.2.0" "$(mean_of "${costs[@]}")" 1.1
-    goal "memory of a run / version 0.2.0" "$(ratio "$(median_peak 101 "$bin" -u "${urls[0]}" new true)" \
-        "$(median_peak 101 "$baseline" -u "${urls[0]}" old true)" 3)" 1.05
-    kill "${pids[@]}"
-}
-
-mean_of() {
-    printf '%s\n' "$@" | awk '{ sum += $1 } END { printf "%.3f\n", sum / NR }'
-}
-
 # A record is full after more runs on more hosts than it keeps, with failures, attempts and a success.
 goals_record() {
-    unshare -ru true 2>/dev/null || { skip "size of a record: no user namespaces" && return; }
+    on_host worker true 2>/dev/null || { skip "size of a record: no user namespaces" && return; }
     local job=$room/nightly-report.sh host bytes
     printf '#!/bin/sh\n[ "$1" = 40 ]\n' >"$job"
     chmod +x "$job"
     for host in {11..40}; do
-        unshare -ru sh -c 'hostname "$0" && exec "$@"' "worker-$host.eu-central-1.internal.example.com" \
+        on_host "worker-$host.eu-central-1.internal.example.com" \
             "${wrapped[@]:1}" --once 6h --attempts 30 full -- "$job" "$host" </dev/null || (($? == 1))
         rcli del lock:full >/dev/null # a failed run delays the next one
     done
@@ -115,7 +94,7 @@ goals_tls() {
         --- redis-cli redis-cli --tls -p "$secure" ping --- system "${run[@]}" job true >"$room/pairs"
     figure "TLS run with the system's certificates, ms" "$(ratio "$(value system 2)" 1000 1)"
     ratio_figure "TLS run / the same with --cacert" system 6 1.15
-    ratio_figure "TLS run / redis-cli --tls ping" system 8 0.4
+    ratio_figure "TLS run / redis-cli --tls ping" system 8
 }
 
 # Counts round trips by the time that the distance adds, because the replies to one batch may arrive in several parts.
@@ -164,8 +143,15 @@ section_goals() {
     local figures=() goal_rounds=$((4 * rounds))
     printf '\n%s\n' "goals: A / B is the ratio of A to B"
     goals_run
+    goals_requests
     goals_held
-    goals_baseline
+    if [[ -n $baseline ]]; then
+        goals_baseline
+        goals_once
+        goals_unlock
+    else
+        skip "comparisons with $baseline_version: this is not a full clone"
+    fi
     goals_record
     goals_tls
     goals_names

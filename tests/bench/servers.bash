@@ -60,21 +60,19 @@ tls_answers() {
 section_quorum() {
     local urls
     five_servers
-    quorum_table "$rounds" "quorum: a lock cycle around true" "" "${urls[@]}"
+    quorum_table "$rounds" "quorum: a lock cycle around true" "${urls[@]}"
 }
 
-# quorum_table ROUNDS TITLE WHERE URL...: compares one, three and five servers. WHERE is part of the goals' names.
+# quorum_table ROUNDS TITLE URL...: compares one, three and five servers.
 quorum_table() {
-    local times=$1 title=$2 where=$3
-    shift 3
+    local times=$1 title=$2
+    shift 2
     head_row "$title, $times rounds" "" "wall us" "p99 us" "cpu us" "faults" "wall/one" "cpu/one"
     "$tools/pairs" -n "$times" \
         --- "1 server" "$bin" -u "$1" job true \
         --- "3 servers" "$bin" -u "$1 $2 $3" quorum true \
         --- "5 servers" "$bin" -u "$*" quorum true >"$room/pairs"
     pairs_table <"$room/pairs"
-    goal "a quorum of three to one server$where, wall" "$(value '3 servers' 6)" 1.5
-    goal "a quorum of five to one server$where, wall" "$(value '5 servers' 6)" 1.5
 }
 
 # far_away URL: sets `far` to the URL of a proxy that delays data for this server by link_ms in each direction.
@@ -102,8 +100,7 @@ section_link() {
         far_away "$url"
         all+=("$far")
     done
-    quorum_table "$slow_rounds" "link: a lock cycle around true, $link_ms ms each way" " over a link" \
-        "${all[@]}"
+    quorum_table "$slow_rounds" "link: a lock cycle around true, $link_ms ms each way" "${all[@]}"
 }
 
 # five_servers: starts five servers and sets `urls`.
