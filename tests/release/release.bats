@@ -16,9 +16,10 @@ release() { # NAME [KEY]
     "$FILE_ROOM/source/tools/release/release" "$FILE_ROOM/$1" "${@:2}"
 }
 
-@test "two releases of the same commit are identical" {
+@test "two releases of the same commit are identical, with an absolute and a relative key" {
     release first "$FILE_ROOM/key" >"$FILE_ROOM/log" 2>&1 || fail "$(tail -n 30 "$FILE_ROOM/log")"
-    release second "$FILE_ROOM/key" >"$FILE_ROOM/log" 2>&1 || fail "$(tail -n 30 "$FILE_ROOM/log")"
+    cd "$FILE_ROOM"
+    release second key >"$FILE_ROOM/log" 2>&1 || fail "$(tail -n 30 "$FILE_ROOM/log")"
     diff -r "$FILE_ROOM/first" "$FILE_ROOM/second"
 }
 
@@ -63,6 +64,12 @@ release-notes.md"
     for library in libhiredis-dev libsodium-dev libssl-dev libc6-dev; do
         assert_equal "$(jq "[.packages[] | select(.name == \"$library\")] | length" "redislock-$version.spdx.json")" 2
     done
+}
+
+@test "a missing key is reported before anything is built" {
+    cd "$ROOM"
+    run -1 release third missing
+    assert_output "release: cannot read the key '$(pwd -P)/missing'"
 }
 
 @test "changes that are not committed prevent a release" {

@@ -1,6 +1,7 @@
 # Makes the files of a release. Part of the Makefile.
 
 RELEASE_DIR ?= build/release
+$(call expand_tilde,KEY)
 
 .PHONY: release check-release check-recipes
 release: ## make the files of a release from the last commit (KEY=… signs them; needs root and a mirror)
