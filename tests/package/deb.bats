@@ -100,6 +100,14 @@ the_deb() {
     done
 }
 
+@test "only the page about other ways to install names the program in /usr/local/bin" {
+    the_deb
+    dpkg-deb -x "$DEB" "$ROOM/x"
+    cd "$ROOM/x/usr/share"
+    run find . -type f -exec zgrep -l /usr/local/bin/redislock {} +
+    assert_output ./doc/redislock/docs/install.md
+}
+
 @test "the program and the TLS module are hardened and use the libraries of the system" {
     local file
     the_deb
