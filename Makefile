@@ -43,7 +43,7 @@ all:          ## build build/redislock
 install:      ## install into $(DESTDIR)$(PREFIX)
 uninstall:    ## remove the installed files
 static:       ## build build-static/redislock, one file that runs on any Linux of this architecture
-demo:         ## show two hosts that start the same job
+demo:         ## show how a second host takes over a failed job
 check:        ## install what the tests need, build, and run the tests
 check-quick:  ## run the unit tests and the ten most useful suites
 check-all:    ## run every test with every build, and lint
