@@ -31,11 +31,15 @@ Command = Sequence[Any]
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
-def build(folder: Path) -> dict[str, str]:
+def read_scripts(folder: Path) -> dict[str, str]:
+    return {path.stem: path.read_text() for path in folder.glob("*.lua")}
+
+
+def build_scripts() -> dict[str, str]:
     with tempfile.TemporaryDirectory() as output:
-        if subprocess.run([SOURCE / "embed", folder, output]).returncode != 0:
+        if subprocess.run([SOURCE / "embed", SOURCE, output]).returncode != 0:
             sys.exit(2)
-        return {path.stem: path.read_text() for path in Path(output).glob("*.lua")}
+        return read_scripts(Path(output))
 
 
 def send(streams: Streams, *commands: Command) -> None:
@@ -83,6 +87,8 @@ class Player:
 
     async def play(self, row: Row) -> list[str]:
         """Returns the differences from the expected result."""
+        if row.send.script not in self._digests:
+            return [f"there is no script '{row.send.script}.lua'"]
         await self._deny(row.without)
         await self._subscribe(row.channels)
         reply, after = await self._request(row, ["EVAL", STORE, 0, commands_to_store(row)])

@@ -58,6 +58,11 @@ row("a holder that has restored its key is reported as usual",
     given=held_by(OTHER),
     send=AFTER_OTHER, reply=held(OTHER, mark=MARK))
 
+row("after the end of the lease, old data does not make us wait",
+    given=PAST,
+    send=acquire(US, seen=OTHER), reply=ok(US.now),
+    then=acquired(US.now))
+
 # --- A holder that only a waiter has seen -------------------------------------------------------------
 
 row("a new run lets the first waiter decide",

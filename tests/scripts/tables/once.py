@@ -125,6 +125,11 @@ row("that status is not reported while the next run holds the lock",
     given=held_by(OTHER) | data(last_failed=1, last_status=3),
     send=acquire(US), reply=held(OTHER))
 
+row("the host of the oldest line also keeps a newer request",
+    given=held_by(OTHER) | data(hosts=lines(f"{NOW}:us", *HOSTS[1:])),
+    send=acquire(US, once=HOUR, age=500), reply=held(OTHER),
+    then=written(request=US.requested(NOW - 500), request_result="held"))
+
 # --- Attempts -----------------------------------------------------------------------------------------
 
 for limit in 0, 3:
@@ -185,3 +190,13 @@ row("an attempt whose key expired before the reply arrived is used again",
     given=running_once(US) | NO_LOCK,
     send=acquire(US, once=HOUR, attempts=1, age=10 * SECOND), reply=ok(US.now, attempt=1),
     then=acquired(US.now) | data(running=US.now))
+
+row("a waiter that was requested long before the first attempt claims the second one",
+    given=PAST | lock(US.granted) | data(attempts=f"1:{FIRST}") | waiting(ANN),
+    send=acquire(US, "wait", once=HOUR, attempts=2, age=HOUR, number=5), reply=ok(US, attempt=2),
+    then=lock(US, TTL) | noted("started", NOW - HOUR) | data(current=US, running=US, attempts=f"2:{FIRST}"))
+
+row("a new run does not wait after the last attempt has crashed",
+    given=begun(OTHER) | data(running=OTHER, attempts=f"1:{FIRST}") | waiting(ANN),
+    send=acquire(US, once=HOUR, attempts=1), reply=exhausted(1),
+    then=noted("not started"), messages=[go(ANN)])

@@ -64,6 +64,20 @@ row("a running job rejoins in spite of a pause and waiters",
     send=acquire(US, "rejoin"), reply=ok(US.now),
     then=VOTED)
 
+row("a repeated request to rejoin keeps its value",
+    given=PAST | holders({US.shared: LEFT}),
+    send=acquire(US.shared, "rejoin"), reply=ok(US.shared),
+    then=holders({US.shared: TTL}))
+
+row("a late vote does not take the lock from our last attempt",
+    given=running_once(US),
+    send=acquire(US, "vote", once=HOUR, attempts=1, age=HOUR), reply=ok(US),
+    then=lock(US, TTL) | written(request_result="not started"))
+
+row("a running job that cannot rejoin stays in the record",
+    given=running_once(US) | lock(LATER),
+    send=acquire(US, "rejoin"), reply=held(LATER))
+
 # --- CONFIRM ------------------------------------------------------------------------------------------
 
 row("the run begins with the fencing token of the majority",
@@ -94,6 +108,11 @@ row("a repeated confirmation does not begin the run again",
 row("a lost vote is not confirmed",
     given=held_by(LATER),
     send=confirm(US, AGREED), reply=GONE)
+
+row("a run that has rejoined does not count as its own crash",
+    given=running_once(US) | lock(US.now),
+    send=confirm(US.now, US.but(start=NOW), once=HOUR), reply=ok(fence=US.fence),
+    then=acquired(US.but(start=NOW)) | data(running=US.but(start=NOW)))
 
 # --- RESTORE ------------------------------------------------------------------------------------------
 

@@ -66,6 +66,16 @@ for length, rest in (64, ""), (64, "y"), (63, "%20"), (62, "%20"):
         send=release(run), reply=OK,
         then=NO_LOCK | reported(US.but(program="x" * length), DURATION))
 
+row("the holder becomes the last run even if the one before has a later start",
+    given=held_by(US) | data(last_start=NOW + HOUR),
+    send=release(US), reply=OK,
+    then=NO_LOCK | REPORTED)
+
+row("a damaged history is replaced",
+    given=held_by(US) | data(history="nonsense"),
+    send=release(US), reply=OK,
+    then=NO_LOCK | REPORTED | data(history=US.line(DURATION, 0) + "\n"))
+
 # --- The minimum hold time ----------------------------------------------------------------------------
 
 row("the rest of the minimum hold time remains",
@@ -125,6 +135,12 @@ row("--release records nothing if the lock was lost",
     given=begun(US),
     send=release(US, "if held", again=True), reply=GONE)
 
+row("a run with the same start is not a later one",
+    given=AFTER_LATER | data(last_start=US.start),
+    send=release(US), reply=GONE,
+    then=last_run(US, DURATION, 0) | data(last_success=NOW)
+    | written(history=history(LATER.line(SECOND, 0), US.line(DURATION, 0)), runs=3, losses=1))
+
 # --- Repeated and late requests -----------------------------------------------------------------------
 
 row("a copy of a release leaves the next holder alone",
@@ -148,3 +164,8 @@ row("it is stored if the record shows that it is missing",
     given=AFTER_LATER | data(history=lines(*TWENTY_LATER), last_no_report=US.line()),
     send=release(US), reply=GONE,
     then=written(history=lines(*TWENTY_LATER[1:], US.line(DURATION, 0)), last_no_report="", runs=3, losses=1))
+
+row("it is also stored if the history still has its line without a report",
+    given=AFTER_LATER | data(history=lines(*TWENTY_LATER[:19], US.line())),
+    send=release(US), reply=GONE,
+    then=written(history=lines(*TWENTY_LATER[:19], US.line(DURATION, 0)), runs=3, losses=1))

@@ -67,6 +67,11 @@ for before, after in (f"1:{NOW}", ""), (f"1:{NOW} 3:{NOW - DAY}", f"3:{NOW - DAY
         send=release(US, "not started", once=HOUR), reply=OK,
         then=NO_LOCK | written(current=US.ended, running="", attempts=after, request_result="not started"))
 
+row("the failure of the holder counts even after a success in the future",
+    given=running_once(US) | data(once_end=NOW + DAY),
+    send=release(US, "failed", status=3, once=HOUR), reply=OK,
+    then=FAILED)
+
 # --- The key is missing -------------------------------------------------------------------------------
 
 row("a success counts if nobody else has had the lock",
@@ -104,6 +109,11 @@ for end, failures in (NOW, 1), (NOW + 1, 0):
         given=running_once(US) | NO_LOCK | data(fence=LATER.fence, once_end=end, failures=0),
         send=release(US, "failed", status=3, once=HOUR), reply=GONE,
         then=FAILED | data(failures=failures, losses=1))
+
+row("a report that is delayed for longer than DUR does not use an attempt of the next scheduled time",
+    given=running_once(US) | NO_LOCK,
+    send=release(US, "failed", status=3, once=2 * SECOND), reply=GONE,
+    then=FAILED | data(losses=1))
 
 # --- Any run ------------------------------------------------------------------------------------------
 

@@ -75,6 +75,11 @@ row("a holder whose key was evicted can be unlocked",
     send=unlock(), reply=ok(removed=0),
     then=written(fence=NOW, unlocked=f"{CLIENT_NOW}:2:0:0"))
 
+row("the end of a run is stored after the key was evicted",
+    given=begun(US), server="full",
+    send=release(US, again=True), reply=OK,
+    then=reported(US, 10 * SECOND))
+
 # --- A replica: its data may be old, so it must not decide --------------------------------------------
 
 for name, old_data, request in (

@@ -2,8 +2,8 @@
 
 from adapter import OK, acquire, held, ok, other_slots, release
 from stored import (ANN, BOB, CLAIM_TIME, EVE, HOUR, LATER, LEFT, MINUTE, NOW, NO_HOLDERS, NO_LOCK, NO_WAITERS, OTHER,
-                    PAST, PROBE, SECOND, TTL, US, acquired, data, go, held_by, holders, lock, reported, waiting, watch,
-                    written)
+                    PAST, PROBE, SECOND, TICKET, TTL, US, acquired, data, go, held_by, holders, lock, queued, reported,
+                    waiting, watch, written)
 from table import row
 
 BEGUN = written(fence=NOW, current="ended:0:")
@@ -62,6 +62,22 @@ row("a shared holder releases only its own entry",
     send=release(US.shared), reply=OK,
     then=holders({LATER.shared: LEFT}) | reported(US, 10 * SECOND))
 
+row("a shared waiter whose grant has expired is still ahead of an exclusive one",
+    given=PAST | holders({US.granted: 0, OTHER.shared: TTL}) | waiting(ANN),
+    send=acquire(US.shared, "wait", number=5), reply=ok(US.shared),
+    then=holders({US.shared: TTL, OTHER.shared: TTL}) | written(current="ended:0:"))
+
+row("it is also ahead after its grant was removed",
+    given=PAST | holders({OTHER.shared: TTL}) | waiting(ANN),
+    send=acquire(US.shared, "wait", number=5), reply=ok(US.now.shared),
+    then=holders({US.now.shared: TTL, OTHER.shared: TTL}) | BEGUN | queued(ANN), messages=[PROBE])
+
+# redisson#4462, #2045
+row("an exclusive waiter gets the lock when the leases of crashed shared holders end",
+    given=PAST | holders({OTHER.shared: -1, LATER.shared: 0}) | waiting(US),
+    send=acquire(US, "wait", number=TICKET), reply=ok(US.now),
+    then=acquired(US.now) | NO_HOLDERS | NO_WAITERS, messages=[PROBE])
+
 # --- Slots --------------------------------------------------------------------------------------------
 
 TWO_SLOTS = PAST | data(slots=2)
@@ -102,6 +118,17 @@ row("a slot stays in use for the minimum hold time",
     send=release(OUR_SLOT, hold=MINUTE), reply=OK,
     then=holders({OUR_SLOT.residue: 50 * SECOND}) | reported(US, 10 * SECOND))
 
+# python-redis-lock#14, #71, dv/redis-semaphore#64, #49
+row("a slot that was granted to a crashed waiter is free again after the grant",
+    given=TWO_SLOTS | holders({ANN.in_slot(1, of=2).granted: 0, OTHER_SLOT: LEFT}),
+    send=acquire(OUR_SLOT), reply=ok(OUR_SLOT.now),
+    then=holders({OUR_SLOT.now: TTL, OTHER_SLOT: LEFT}) | BEGUN)
+
+row("a holder without a slot does not occupy a number",
+    given=TWO_SLOTS | holders({OTHER.shared: LEFT}),
+    send=acquire(OUR_SLOT), reply=ok(OUR_SLOT.now),
+    then=holders({OUR_SLOT.now: TTL, OTHER.shared: LEFT}) | BEGUN)
+
 # --- Different numbers of slots -----------------------------------------------------------------------
 
 row("a slot holder fixes the number",
@@ -128,3 +155,15 @@ row("dead holders and waiters do not fix the number",
 row("without a record, the number is unknown",
     given=lock(OTHER),
     send=acquire(OUR_SLOT), reply=held(OTHER))
+
+row("a grant stores the number of its waiter",
+    given=held_by(US) | waiting(ANN.in_slot(1, of=2)),
+    send=release(US), reply=OK,
+    then=NO_LOCK | reported(US, 10 * SECOND) | data(fence=NOW, slots=2) | NO_WAITERS
+    | holders({ANN.in_slot(1, of=2).granted: CLAIM_TIME}),
+    messages=[go(ANN)])
+
+row("a waiter with a new number leaves no entry if it gets the lock at once",
+    given=TWO_SLOTS | holders({OTHER_SLOT: 0}),
+    send=acquire(US.polling, "wait", number=5), reply=ok(US.now),
+    then=acquired(US.now) | NO_HOLDERS)

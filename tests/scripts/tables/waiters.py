@@ -1,9 +1,9 @@
 """The queue: joining it, grants, and dead waiters."""
 
 from adapter import OK, acquire, held, ok, release
-from stored import (ANN, BOB, CLAIM_TIME, EVE, MINUTE, NOW, NO_LOCK, NO_WAITERS, OTHER, PAST, PROBE, SECOND, SKIPPED,
-                    TICKET, TTL, US, acquired, data, go, granted_to, held_by, lock, queued, reported, waiting, watch,
-                    written)
+from stored import (ANN, BOB, CLAIM_TIME, EVE, MINUTE, NOW, NO_LOCK, NO_WAITERS, OTHER, PAST, PAUSED, PROBE, SECOND,
+                    SKIPPED, TICKET, TTL, US, acquired, begun, data, go, granted_to, held_by, lock, queued, reported,
+                    waiting, watch, written)
 from table import row
 
 RELEASED = NO_LOCK | reported(US, 10 * SECOND)
@@ -77,6 +77,16 @@ row("the first waiter watches the rest of a minimum hold time",
     send=release(US, hold=MINUTE), reply=OK,
     then=RELEASED | lock(US.residue, 50 * SECOND), messages=[watch(ANN, 50 * SECOND)])
 
+row("a release grants the lock even if its key is missing",
+    given=begun(US) | waiting(ANN),
+    send=release(US, again=True), reply=OK,
+    then=RELEASED | granted_to(ANN) | NO_WAITERS, messages=[go(ANN)])
+
+row("nothing is left to watch if the minimum hold time has just ended",
+    given=held_by(US) | PAUSED | waiting(ANN),
+    send=release(US, hold=10 * SECOND), reply=OK,
+    then=RELEASED)
+
 # --- Dead waiters -------------------------------------------------------------------------------------
 
 row("a waiter without a subscription is passed over",
@@ -99,3 +109,8 @@ for entry in "nonsense", "x:l:short:1", f"x:l:{ANN.token}:text":
         given=PAST | data(queue={entry: 1}),
         send=acquire(US), reply=ok(US.now),
         then=acquired(US.now) | NO_WAITERS)
+
+row("an entry with a short token gets no grant, even if it has a subscriber",
+    given=PAST | data(queue={f"x:l:abc:{ANN.tail}": 1}),
+    send=acquire(US), reply=ok(US.now),
+    then=acquired(US.now) | NO_WAITERS)
