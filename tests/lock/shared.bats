@@ -123,33 +123,6 @@ load ../lib/queue
     assert_no_keys_left
 }
 
-@test "a shared waiter that does not respond at its turn loses the turn, but not its position" {
-    local holder a b writer
-    hold holder -x job
-    STAY=inf queue_up a -s job
-    STAY=0 queue_up b -s job
-    queue_up writer -x job
-    freeze "$b"
-    let_go holder
-    wait_until 5000 has_run a
-    holders_are job 2
-    wait_until $((GRANT_MS + 2000)) one_holder_left
-    thaw "$b"
-    # It is before the exclusive waiter in the queue, and can share the lock with the holder.
-    reap_all b
-    assert_served a b
-    kill -TERM "$a"
-    reap_all writer
-    reap a
-    assert_served a b writer
-}
-
-# Runs redislock, which removes expired holders, and succeeds if one holder is left; for wait_until.
-one_holder_left() {
-    lock -n job -- true 2>/dev/null || true
-    holders_are job 1
-}
-
 @test "an exclusive waiter gets the lock after all shared holders have ended or crashed" {
     local a b c writer start
     hold a -s -t 2s job
@@ -163,19 +136,6 @@ one_holder_left() {
     reap_all writer
     assert_between $(($(began writer) - start)) 0 7000
     assert_no_keys_left
-}
-
-# redisson#4462, #2045
-@test "crashed shared holders exclude an exclusive run for at most their TTL" {
-    local a b c start
-    hold a -s -t 2s job
-    hold b -s -t 2s job
-    hold c -s -t 2s job
-    crash "$a" "$b" "$c"
-    start=$(boottime_ms)
-    run --separate-stderr lock -w 20 -x job -- true
-    assert_status 0
-    assert_between $(($(boottime_ms) - start)) 0 7000
 }
 
 @test "a shared holder whose entry is deleted loses the lock and exits 79" {

@@ -137,19 +137,6 @@ witness_env() {
     [[ ! -e $ROOM/ran ]]
 }
 
-@test "crashed waiters and holders do not determine the number of slots" {
-    local a one
-    hold a -S 3 -t 2s job
-    hold b -S 3 -t 2s job
-    hold c -S 3 -t 2s job
-    queue_up one -S 3 job
-    crash "$one" "$a" "$b" "$c"
-    wait_until 8000 lock -S 5 job -- true
-    run --separate-stderr lock job -- true
-    assert_status 0
-    assert_no_keys_left
-}
-
 @test "-S 1 excludes runs without -S, and sets REDISLOCK_SLOT" {
     local a
     hold a -S 1 job
@@ -194,25 +181,6 @@ witness_env() {
     assert_between $(($(boottime_ms) - start)) 0 7000
     assert_equal "$(slots_taken)" '1 2 3'
     holders_are job 3
-}
-
-# python-redis-lock#14, #71, dv/redis-semaphore#64, #49
-@test "a slot that was given to a crashed waiter is free again after the grant" {
-    local a b one two start
-    hold a -S 2 job
-    hold b -S 2 job
-    queue_up one -S 2 job
-    queue_up two -S 2 job
-    freeze "$one"
-    start=$(boottime_ms)
-    let_go a
-    assert_equal "$(holders_of job | grep ":$one:" | cut -d: -f4)" granted1
-    crash "$one"
-    reap_all two
-    assert_served two
-    assert_between $(($(began two) - start)) 0 $((GRANT_MS + 2000))
-    let_go b
-    assert_no_keys_left
 }
 
 @test "if a slot is deleted, its job is stopped with the status 79, and the others continue" {

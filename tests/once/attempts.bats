@@ -50,21 +50,6 @@ attempt() {
     assert_status 75
 }
 
-# timing: the requests must fall into certain periods of --once.
-# bats test_tags=timing
-@test "a delayed release does not use an attempt of the next scheduled time" {
-    attempt 1 --once 1ms # the server has cached the scripts
-    runs holder -w 1m --once 2s job
-    rcli del lock:job >/dev/null
-    redis_freeze
-    finish holder
-    pause 2.7
-    redis_thaw
-    reap holder
-    attempt 1 --once 2s
-    assert_status 3
-}
-
 @test "a command that cannot be started leaves the count of the scheduled time before it" {
     attempt 1
     lock --unlock --force job

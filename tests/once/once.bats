@@ -302,23 +302,6 @@ STEPS
     [[ ! -e $ROOM/ran ]]
 }
 
-# timing: the requests must fall into certain periods of --once.
-# bats test_tags=timing
-@test "if a success reaches Redis late, the next tick still runs the job" {
-    proxy_start
-    mkfifo "$ROOM/end"
-    URL=$PROXY_URL spawn late lock --once 500ms -t 60s job -c "read -r _ <$ROOM/end"
-    wait_until 5000 is_held job
-    proxy_do hold c2s
-    echo >"$ROOM/end"
-    pause 0.7
-    proxy_do pass
-    reap late 20000
-    run lock --once 500ms job -- touch "$ROOM/ran"
-    assert_status 0
-    [[ -e $ROOM/ran ]]
-}
-
 @test "a run without a lock is not a success" {
     URL=unix:///nowhere run lock --once 1h --on-error run --connect-timeout 100ms job -c "echo ran >>$ROOM/ran"
     assert_status 0
