@@ -5,7 +5,7 @@
 c_files := $(sort $(wildcard src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] tests/*/*.[ch]))
 c_sources := $(filter %.c,$(c_files))
 suites := $(wildcard tests/*/*.bats tests/*/*.bash)
-programs := .ci/* src/lua/* debian/tests/* docs/examples/* tests/run tests/*/* tools/* tools/*/*
+programs := .ci/* src/lua/* debian/tests/* docs/examples/* tests/run tests/*/* tests/scripts/tables/* tools/* tools/*/*
 scripts := $(wildcard completions/*.bash) $(shell grep -lE '^.!.*[ /](ba)?sh$$' $(programs) 2>/dev/null)
 python_files := $(sort $(filter %.py,$(wildcard $(programs))) $(shell grep -lE '^.!.*[ /]python3$$' $(programs) 2>/dev/null))
 exempt := $(shell sed 1d tests/lint-exempt)
