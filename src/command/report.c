@@ -374,8 +374,8 @@ static void report_pending_success(const char *why, int64_t until_ms)
     char storage[64];
     struct text until = TEXT_OVER(storage);
     report_add_time(&until, clock_wall_ms() + until_ms - clock_boot_ms(), true);
-    log_warning("cannot report that the job has succeeded: %s; trying again until %s, so that no "
-                "other host repeats it",
+    log_warning("cannot report that the job has succeeded: %s; trying again until %s at the "
+                "latest, so that no other host repeats it",
                 why, until.at);
 }
 

@@ -36,9 +36,9 @@ struct lock_settings {
     int wait_replicas; /* how many replicas must acknowledge that the lock was acquired */
     bool no_restore;   /* the lock is lost if its key is missing */
     int64_t once_ms;   /* the time of --once, for exclusive locks; 0: not given */
-    int64_t requested_ms;    /* with --once: when the run was requested (clock_boot_ms) */
-    int attempts;            /* with --once: how often the job may start; 0: no limit */
-    int64_t report_until_ms; /* a success is reported until then, even if the lease ends earlier */
+    int64_t requested_ms; /* with --once: when the run was requested (clock_boot_ms) */
+    int attempts;         /* with --once: how often the job may start; 0: no limit */
+    int64_t report_ms;    /* how long to report a success, even if the lease ends earlier */
     int server_count;
     const struct url *urls;        /* one for each server */
     struct server_settings server; /* for the first URL; the other servers have the same settings */

@@ -68,13 +68,17 @@ int64_t lock_renew_at(const struct lock *lock);
  */
 int lock_watch(const struct lock *lock, struct pollfd sockets[LOCK_SERVERS_MAX]);
 
+/* Returns until when the success of a job that ends now is reported during an outage. */
+int64_t lock_report_until(const struct lock *lock);
+
 /*
  * Releases the lock and records the run. With NULL, there was no run, and the minimum hold time
  * does not apply.
  *
  * Tries again until the deadline, but not longer than the lease is valid, or for a success until
- * settings->report_until_ms. A signal can only end the pauses and the later attempts. If the lock was
- * lost before, lock_is_lost is true for the result.
+ * lock_report_until. During the lease, a success is also repeated after an unknown error. A signal
+ * can only end the pauses and the later attempts. If the lock was lost before, lock_is_lost is true
+ * for the result.
  */
 enum lock_result lock_release(struct lock *lock, const struct lock_run_record *record,
                               const struct lock_progress *progress,

@@ -27,6 +27,9 @@ static const struct row table[] = {
     {"BUSY ", FAILURE_SCRIPT_RUNNING, false},
     {"TRYAGAIN", FAILURE_BUSY, true},
     {"CLUSTERDOWN", FAILURE_CLUSTER_DOWN, true},
+    {"while the cluster is down", FAILURE_CLUSTER_DOWN, true}, /* these three inside a script */
+    {"a slot not served", FAILURE_CLUSTER_DOWN, true},
+    {"during rehashing of the slot", FAILURE_BUSY, true},
     {"MASTERDOWN", FAILURE_PRIMARY_DOWN, true},
     {"ERR max number of clients", FAILURE_TOO_MANY_CLIENTS, false},
     {"READONLY", FAILURE_READONLY, true},

@@ -75,7 +75,7 @@ primary_and_replica() {
     assert_status 0
     assert_output turn
     hold holder -t 30 job
-    spawn waiter lock -w inf -t 3 --wait-replicas 2 job -- echo turn
+    spawn waiter lock -w inf --connect-timeout 2 -t 3 --wait-replicas 2 job -- echo turn
     wait_until 5000 queue_length_is job 1
     let_go holder
     reap waiter

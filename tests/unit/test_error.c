@@ -1,7 +1,7 @@
 /*
  * The classes of error replies. Redis 7.0.15 has sent these replies, except for LOADING, BUSY,
- * TRYAGAIN, CLUSTERDOWN, MOVED, ASK, "max number of clients" and those of other versions, which are
- * taken from the documentation.
+ * the errors of a cluster, "max number of clients" and those of other versions, which are
+ * taken from the documentation or the source.
  */
 #include "redis/error.h"
 
@@ -22,6 +22,17 @@ static const struct {
      FAILURE_SCRIPT_RUNNING},
     {"TRYAGAIN Multiple keys request during rehashing of slot", FAILURE_BUSY},
     {"CLUSTERDOWN The cluster is down", FAILURE_CLUSTER_DOWN},
+    {"ERR Script attempted to execute a write command while the cluster is down and "
+     "readonly" SCRIPT,
+     FAILURE_CLUSTER_DOWN},
+    {"ERR Script attempted to execute a command while the cluster is down" SCRIPT,
+     FAILURE_CLUSTER_DOWN},
+    {"ERR Script attempted to access a non local key in a cluster node" SCRIPT, FAILURE_READONLY},
+    {"ERR Script attempted to access a slot not served" SCRIPT, FAILURE_CLUSTER_DOWN},
+    {"ERR Unable to execute command 'exists' in script because undeclared keys were accessed "
+     "during rehashing of the slot" SCRIPT,
+     FAILURE_BUSY},
+    {"ERR Script attempted to access keys that do not hash to the same slot", FAILURE_NONSENSE},
     {"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
      FAILURE_PRIMARY_DOWN},
     {"ERR max number of clients reached", FAILURE_TOO_MANY_CLIENTS},
