@@ -1,0 +1,56 @@
+#!/usr/bin/env bats
+# The planned failover of docs/servers.md, with three Sentinels, while hosts start jobs.
+
+load ../lib/common
+load ../lib/servers
+load ../lib/gate
+
+start_servers() {
+    local name
+    redis_start primary --tcp --repl-diskless-sync no
+    replica_start replica primary
+    for name in s1 s2 s3; do
+        DOWN_AFTER=5000 sentinel_start "$name" "$(redis_port primary)" 2
+    done
+    for name in s1 s2 s3; do
+        wait_until 20000 knows_replicas "$name" 1
+    done
+    # The hosts do not ask s1, which makes the failover, so they receive the new address late.
+    export URL
+    URL=redis+sentinel://127.0.0.1:$(redis_port s2),127.0.0.1:$(redis_port s3)/mymaster
+}
+
+documented_commands() {
+    sed -n -e "s/-h primary -p 6379/-p $(redis_port primary)/p" -e "s/-h s1 -p 26379/-p $(redis_port s1)/p" \
+        "$ROOT/docs/servers.md"
+}
+
+# start_jobs: starts 20 different jobs within two seconds, and fails if one of the runs does.
+start_jobs() {
+    local n pids=()
+    for n in {1..20}; do
+        lock --once 1h -w 1m "job$n" -c "echo $n >>'$ROOM/runs'" 3>&- &
+        pids+=($!)
+        pause 0.1
+    done
+    for n in "${pids[@]}"; do
+        wait "$n" || return
+    done
+}
+
+# timing: the Sentinels must name the new primary within the 4 s of CLIENT PAUSE.
+# bats test_tags=timing
+@test "the documented failover does not repeat or stop a job" {
+    start_servers
+    runs holder long
+    run -0 sh -c "$(documented_commands)"
+    start_jobs
+    wait_until 20000 names_master s2 "$(redis_port replica)"
+    start_jobs
+    assert_equal "$(sort -n "$ROOM/runs" | xargs)" "$(seq 20 | xargs)"
+    run -75 lock long -- true
+    finish holder
+    reap holder
+    assert_status 0
+    assert_no_stderr
+}
