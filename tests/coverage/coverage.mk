@@ -1,7 +1,7 @@
-# Measures which lines of src/ the tests run. Part of the Makefile.
+# Measures which lines and branches of src/ the tests run. Part of the Makefile.
 
 .PHONY: coverage
-coverage: ## measure the line coverage of the tests; fail below 90%
+coverage: ## measure the coverage of the tests; fail below 90% of the lines
 	@tools/deps all
 	@find build-coverage -name '*.gcda' -delete 2>/dev/null || true
 	-@$(MAKE) --no-print-directory BUILD=build-coverage COVERAGE=1 \

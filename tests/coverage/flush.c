@@ -1,12 +1,14 @@
 /*
- * Linked into the program of `make coverage`. Writes the line counters before _exit, which libc's _exit does not do.
+ * Linked into the program of `make coverage`. Writes the counters before _exit and raise, which libc does not do.
  * The child of a vfork shares the counters with its parent, which writes them.
  */
 #include <pthread.h>
+#include <signal.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 void __gcov_dump(void);
+void __gcov_reset(void);
 
 static pid_t owner; /* the process that writes the counters */
 
@@ -27,4 +29,13 @@ _Noreturn void _exit(int status)
         __gcov_dump();
     for (;;)
         syscall(SYS_exit_group, status);
+}
+
+int raise(int number)
+{
+    if (getpid() == owner) {
+        __gcov_dump();
+        __gcov_reset(); /* the process may continue */
+    }
+    return pthread_kill(pthread_self(), number);
 }
