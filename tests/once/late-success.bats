@@ -132,3 +132,45 @@ setup() {
     assert_line_stderr 'released the lock'
     assert_equal "$(state_field once_host job)" "$(hostname)"
 }
+
+# succeeds_before_s3_returns: like succeeds_without, for a job that has had its lock only on s1 and s2.
+succeeds_before_s3_returns() {
+    servers_start 3
+    cut_off s3
+    URL=$URLS runs holder "${LINE[@]}" job
+    succeeds_without s1 s2
+    wait_until 30000 has_expired s2
+}
+
+@test "a server that never had the lock completes the majority for a late success" {
+    succeeds_before_s3_returns
+    reconnect s1 s3
+    reap holder
+    assert_one_line 'cannot report'
+    run -0 --separate-stderr quorum --once 1h job -- echo again
+    assert_no_output
+}
+
+@test "a late success does not count if a server that never had the lock shows a later holder" {
+    succeeds_before_s3_returns
+    URL="unix://$ROOM/none unix://$ROOM/s2.sock unix://$ROOM/s3.sock" lock job -- true
+    reconnect s1 s3
+    reap holder
+    assert_line_stderr 'reported too late to count'
+    assert_equal "$(rcli_at s1 hget "$(state_key job)" once_request)" ''
+    assert_equal "$(rcli_at s3 hget "$(state_key job)" once_request)" ''
+}
+
+@test "with --on-lost warn, a job that ends after its lease is not done" {
+    redis_start
+    runs holder "${LINE[@]}" --on-lost warn job
+    cut_off main
+    wait_until 30000 has_expired main
+    finish holder
+    await holder exited
+    reconnect main
+    reap holder
+    assert_status 0
+    run -0 lock --once 1h job -- echo again
+    assert_output again
+}
