@@ -1,9 +1,10 @@
 /* How often and for how long a holder tries to release its lock during an outage. */
 #include "check.h"
+#include "lock/retry.h"
 #include "session_fixture.h"
 #include "simulated_time.h"
 
-enum outage { REFUSING, SILENT };
+enum outage { REFUSING, SILENT, UNKNOWN_ERROR };
 
 static const struct lock_run_record success = {.succeeded = true};
 static const struct lock_run_record failure = {.status = 1};
@@ -23,6 +24,8 @@ static enum lock_result release(struct lock *lock, const struct lock_run_record 
     attempts.longest_interval_ms =
         clock_max(attempts.longest_interval_ms, simulated_ms - attempts.last_ms);
     attempts.last_ms = simulated_ms;
+    if (attempts.outage == UNKNOWN_ERROR)
+        return retry_judge(lock, FAILURE_NONSENSE, "ERR unknown");
     return attempts.outage == SILENT ? attempt_times_out(lock, deadline) : attempt_fails(lock);
 }
 
@@ -77,6 +80,34 @@ static void test_duration(void)
                   cases[i].total_ms, "%s", cases[i].fact);
 }
 
+static int64_t report_ms_after(int64_t job_ms)
+{
+    struct session session;
+    attempts = (struct attempts){.outage = REFUSING};
+    session_fixture_hold(&session, WORDS("--once=1h", "-w10m", RUN))->release = release;
+    simulated_ms += job_ms;
+    const int64_t ended_ms = simulated_ms;
+    session.lock->confirmed_ms = ended_ms;
+    session_release(&session, &success, false);
+    (void)session_fixture_close(&session);
+    return simulated_ms - ended_ms;
+}
+
+static void test_long_jobs(void)
+{
+    CHECK_INT(report_ms_after(30 * MINUTE_MS), 10 * MINUTE_MS, "-w counts from the job's end");
+    CHECK_INT(report_ms_after(55 * MINUTE_MS), 5 * MINUTE_MS, "--once counts from the request");
+}
+
+static void test_unknown_errors(void)
+{
+    const char *const *line = WORDS("--once=1h", "-w1h", RUN);
+    int64_t total_ms = release_during(UNKNOWN_ERROR, &success, line).total_ms;
+    CHECK(total_ms > MINUTE_MS - 2000 && total_ms < MINUTE_MS + 1000,
+          "after an unknown error, a success is reported until the lease ends");
+    CHECK_INT(release_during(UNKNOWN_ERROR, &failure, line).total_ms, 0, "a failure only once");
+}
+
 static void test_warnings(void)
 {
     const char *const *line = WORDS("--once=1h", RUN);
@@ -91,6 +122,8 @@ int main(void)
     fixture_begin();
     test_intervals();
     test_duration();
+    test_long_jobs();
+    test_unknown_errors();
     test_warnings();
     fixture_end();
     return check_done();
