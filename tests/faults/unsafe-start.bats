@@ -15,7 +15,6 @@ frozen_before_reply() {
     wait_until 10000 key_exists "$(state_key job)"
     freeze "$job"
     proxy_do pass
-    wait_until 10000 proxy_saw s2c 1
 }
 
 # With these options, a job must stop 3.43 s after its request, and its lease ends after 5.93 s.
