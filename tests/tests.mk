@@ -52,18 +52,20 @@ quick := queue watchdog options faults-acquire lock faults-release faults-lost s
 # These suites do not test the program, so sanitizers, the static program and another server would not change their
 # results.
 source_only := tests/source/%
-# The longest suites start first; otherwise the other jobs would wait for them at the end.
-longest := $(call named,sentinel quorum-hold faults-hold quorum once queue-outages attach waiting \
-	server-errors queue watchdog tls security signals)
-longest_heavy := $(patsubst %,tests/heavy/%.bats,cluster ticks cron hiredis1 inject valgrind)
-heavy := $(wildcard $(longest_heavy)) $(filter-out $(longest_heavy),$(sort $(wildcard tests/heavy/*.bats)))
+heavy := $(sort $(wildcard tests/heavy/*.bats))
 TESTS ?= $(if $(HEAVY),$(heavy)) $(filter-out $(if $(SANITIZE)$(COVERAGE)$(static)$(REDIS_SERVER),$(source_only)),\
-	$(longest) $(filter-out $(longest),$(topic_suites))) $(unit_sources)
+	$(topic_suites)) $(unit_sources)
 # A suite may be named without its folder, as tests/NAME.bats.
-selected = $(foreach file,$(TESTS),$(or $(call named,$(file:tests/%.bats=%)),$(file)))
+selected := $(patsubst tests/unit/%.c,$(BUILD)/unit/%,$(foreach file,$(TESTS),$(or $(call named,$(file:tests/%.bats=%)),$(file))))
+
+# The longest suites start first; otherwise the other jobs would wait for them at the end.
+longest := $(patsubst %,tests/heavy/%.bats,cluster ticks compat-lines cron hiredis1 dist inject valgrind) \
+	$(call named,sentinel quorum quorum-hold faults-hold attach server-errors once queue-outages waiting security \
+	descendants queue docs connect tls quorum-returns late-success permissions watchdog)
+in_order := $(filter $(selected),$(longest)) $(filter-out $(longest),$(selected))
 
 # Suites spend most of their time waiting, so there are more jobs than cores.
-JOBS ?= $(if $(SANITIZE),3,6)
+JOBS ?= $(if $(SANITIZE),3,7)
 
 # After `deps` has installed the libraries, a new make finds them.
 run_tests := $(MAKE) --no-print-directory -j$(shell nproc) run-tests
@@ -111,9 +113,9 @@ check-all:
 run-tests: export REDISLOCK_BIN := $(abspath $(program))
 run-tests: export REDISLOCK_TOOLS := $(abspath $(BUILD))/tools
 # Some tests call make, which must not use the job server of this one.
-run-tests: tests
+run-tests: all test-tools $(filter $(unit_tests),$(selected))
 	$(if $(findings),@rm -f '$(findings)'/*)
-	$(quiet)unset MAKEFLAGS; prove --timer -j$(JOBS) --exec tests/tools/run-test $(selected:tests/unit/%.c=$(BUILD)/unit/%) </dev/null$(if \
+	$(quiet)unset MAKEFLAGS; prove -j$(JOBS) --exec tests/tools/run-test $(in_order) </dev/null$(if \
 		$(findings),; status=$$?; ! tests/tools/findings '$(findings)'/* >&2 || \
 		{ echo 'the sanitizers found something' >&2; exit 1; }; exit $$status)
 

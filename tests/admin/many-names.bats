@@ -286,20 +286,20 @@ PY
 }
 
 @test "--list limits the memory and the time that an endless SCAN can take" {
+    not_sanitized 'a sanitizer reserves terabytes of memory'
     local kilobytes=400000
-    ! sanitized || kilobytes=unlimited # a sanitizer reserves terabytes
     endless_start 1
     run --separate-stderr bash -c 'ulimit -v "$1"; "$REDISLOCK_BIN" --list -u "$0"' "$ENDLESS_URL" "$kilobytes"
     assert_status 69
     assert_one_line 'the list is not complete: there are too many locks; give a GLOB that matches fewer of them$'
     rm "$ROOM/endless"
     endless_start 0
-    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 1s --list
+    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 500ms --list
     assert_status 69
     assert_one_line 'the list is not complete: the server has not finished SCAN in time'
     rm "$ROOM/endless"
     endless_start 0
-    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 1s --list --metrics
+    URL=$ENDLESS_URL run --separate-stderr lock --connect-timeout 500ms --list --metrics
     assert_status 69
     assert_line_output '^redislock_.*name="0+"'
     assert_one_line 'the list is not complete: the server has not finished SCAN in time'

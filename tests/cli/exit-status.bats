@@ -1,6 +1,9 @@
 #!/usr/bin/env bats
 # The exit status. redislock passes on the status of the command. Each of its own reasons has another number. If a
 # command uses the same one, the events show the difference; see status-fd.bats.
+#
+# static: the C library starts the command, and a static program contains its own copy.
+# bats file_tags=static
 
 load ../lib/common
 load ../lib/one_server

@@ -1,6 +1,9 @@
 #!/usr/bin/env bats
 # Runs each kind of line for scheduled jobs on three hosts that share a directory. The first host is broken: its program
 # prints half of its output and fails. A host is a shell with its own $HOST.
+#
+# no-asan: it tests the examples; other suites test the options that they use.
+# bats file_tags=no-asan
 
 load ../lib/common
 load ../lib/locks

@@ -4,6 +4,9 @@
 # recipes-hosts.bats runs the lines for scheduled jobs on three hosts.
 # In heavy/, cron.bats runs the crontab with cron daemons, systemd.bats the units with systemd, fencing.bats the jobs
 # with a fencing token, and moving-over.bats the commands of other programs.
+#
+# no-asan: it tests the examples; other suites test the options that they use.
+# bats file_tags=no-asan
 
 load ../lib/common
 load ../lib/locks

@@ -1,6 +1,9 @@
 #!/usr/bin/env bats
 # Connections that fail while redislock acquires the lock, so that it does not know whether the server has executed
 # the request. Afterwards redislock either holds the lock and renews it, or the lock does not exist.
+#
+# no-tsan: the main thread acquires the lock and waits for it.
+# bats file_tags=no-tsan
 
 load ../lib/common
 load ../lib/locks

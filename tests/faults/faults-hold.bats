@@ -1,6 +1,9 @@
 #!/usr/bin/env bats
 # Outages while the lock is held. A short outage does not matter. After a long one, the command is stopped before
 # another client can acquire the lock.
+#
+# no-asan, no-valkey: it mostly waits for the timers of the client, and runs with the thread sanitizer.
+# bats file_tags=no-asan,no-valkey
 
 load ../lib/common
 load ../lib/locks

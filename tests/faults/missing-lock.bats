@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # The server loses the lock of a running job. Waiters wait out its lease, and after an outage the holder goes first.
+#
+# no-tsan: the main thread of a waiter makes these decisions.
+# bats file_tags=no-tsan
 
 load ../lib/common
 load ../lib/locks

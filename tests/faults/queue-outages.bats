@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # The queue of a lock when connections are cut, and when the server restarts or is away.
+#
+# no-tsan: the main thread acquires the lock and waits for it.
+# bats file_tags=no-tsan
 
 load ../lib/common
 load ../lib/one_server

@@ -59,6 +59,18 @@ installed() {
 
 # --- Installation ---
 
+@test "make install does not build the program again, even if it was built with other flags" {
+    local build=(BUILD="$ROOM/build" TLS=0)
+    make_in "$ROOT" "${build[@]}" CFLAGS=-O0 LDFLAGS=-Wl,--build-id=0x12345678
+    run -0 make_in "$ROOT" "${build[@]}" install DESTDIR="$ROOM/root"
+    refute_line_in "$output" '^  (cc|link) '
+    cmp "$ROOM/build/redislock" "$ROOM/root/usr/local/bin/redislock"
+    # The program contains the module's directory. Only the file with this path is compiled again, with the same flags.
+    run -0 make_in "$ROOT" "${build[@]}" install PREFIX=/opt DESTDIR="$ROOM/root"
+    assert_equal "$(grep -c '^  cc ' <<<"$output")" 1
+    readelf -n "$ROOM/root/opt/bin/redislock" | grep -q 'Build ID: 12345678'
+}
+
 @test "PREFIX sets where the TLS module is installed and where the program looks for it" {
     make_in "$SHORT" install PREFIX=/usr DESTDIR="$ROOM/root"
     [ "$(installed "$ROOM/root")" = "./usr/bin/redislock

@@ -157,6 +157,7 @@ leads_group() {
 
 @test "redislock can stop the command if /proc is not mounted" {
     ((EUID == 0)) || skip_or_fail 'optional: needs root for a mount namespace'
+    not_sanitized 'the search for leaks needs /proc'
     local option
     for option in --foreground --wait-descendants; do
         run unshare --mount sh -c 'umount --lazy /proc && exec "$@"' - "$REDISLOCK_BIN" -u "unix://$SOCK" \

@@ -56,7 +56,7 @@ choices_of_help() {
 # --- `= LINE` and then what its shell offers at its end, one a line
 
 offers_bash() {
-    env -u BASH_ENV bash --norc --noprofile -c '
+    env -u BASH_ENV LC_ALL=C bash --norc --noprofile -c '
         source "$1"
         while IFS= read -r line; do
             split=${line//=/ = } # as Bash does
@@ -136,12 +136,13 @@ offers() {
 # $BATS_TEST_TMPDIR/options), and for each whether a command may stand behind it and one more word
 # (so it is a flag, and the word is NAME), behind two (it took one), or not at all.
 words_of_completion() {
-    local option what
+    local option what probed
+    probed=$(awk -v probe="$PROBE" '/^= / { line = $0 } $0 == probe { print line }' "$BATS_TEST_TMPDIR/answers")
     while read -r option; do
         what=mode
-        ! offers "redislock $option x x ${PROBE%be}" | grep -qx "$PROBE" || what=argument
+        [[ $probed != *"= redislock $option x x ${PROBE%be}"* ]] || what=argument
         case $option in -c | --command) what=argument ;; esac # and no command besides
-        ! offers "redislock $option x ${PROBE%be}" | grep -qx "$PROBE" || what=flag
+        [[ $probed != *"= redislock $option x ${PROBE%be}"* ]] || what=flag
         case $option in -h | --help | -V | --version) what=ends ;; esac
         echo "$option $what"
     done <"$BATS_TEST_TMPDIR/options" | sort

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # Mutual exclusion, the keys in Redis, fencing tokens, and lock names.
+#
+# tsan, static: every build must pass these basic tests.
+# bats file_tags=tsan,static
 
 load ../lib/common
 load ../lib/one_server

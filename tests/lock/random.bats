@@ -2,6 +2,9 @@
 # 50 processes with random events use three locks. A checker then examines their log.
 #
 # REDISLOCK_SEED=N repeats the random choices of a run, but not its timing. REDISLOCK_RUNS=N makes it longer.
+#
+# no-asan, no-valkey: its many runs are expensive, and use the same code as the other suites in this folder.
+# bats file_tags=no-asan,no-valkey
 
 load ../lib/common
 load ../lib/one_server

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # --once stores every success. A single run would rarely show a mistake that depends on the fencing token or the time.
+#
+# no-asan: it repeats two runs of once.bats a hundred times.
+# bats file_tags=no-asan
 
 load ../lib/common
 load ../lib/one_server

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # Fencing tokens with several servers: a later holder has a larger one, even if the two had different majorities.
+#
+# no-tsan: its many runs are expensive, and use the same threads as quorum.bats.
+# bats file_tags=no-tsan
 
 load ../lib/common
 load ../lib/locks

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # A lock on several servers, while it is held and while others wait for it.
+#
+# no-asan, no-valkey: it mostly waits for the timers of the client, and runs with the thread sanitizer.
+# bats file_tags=no-asan,no-valkey
 
 load ../lib/common
 load ../lib/locks

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # Servers on which commands are disabled. A run works without them, or its message names the missing command.
+#
+# no-tsan, no-static: it tests the meaning of replies, which does not depend on threads or on linking.
+# bats file_tags=no-tsan,no-static
 
 load ../lib/common
 load ../lib/locks

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # With -w, a run tries again if too few replicas acknowledge its lock (--wait-replicas).
+#
+# no-tsan, no-static: it tests the meaning of replies, which does not depend on threads or on linking.
+# bats file_tags=no-tsan,no-static
 
 load ../lib/common
 load ../lib/locks

@@ -1,6 +1,9 @@
 #!/usr/bin/env bats
 # Logins and permissions. If the server refuses a login or a command, redislock exits 77 with one message, leaves no
 # lock behind, and never prints a secret.
+#
+# no-tsan, no-static: it tests the meaning of replies, which does not depend on threads or on linking.
+# bats file_tags=no-tsan,no-static
 
 load ../lib/common
 load ../lib/locks

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # The planned failover of docs/servers.md, with three Sentinels, while hosts start jobs.
+#
+# no-asan, no-tsan, no-static: it tests a procedure for the servers; sentinel.bats tests the client.
+# bats file_tags=no-asan,no-tsan,no-static
 
 load ../lib/common
 load ../lib/servers

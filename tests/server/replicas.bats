@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # --wait-replicas: the command runs only if this number of replicas has received the lock.
+#
+# no-tsan, no-static: it tests the meaning of replies, which does not depend on threads or on linking.
+# bats file_tags=no-tsan,no-static
 
 load ../lib/common
 load ../lib/locks

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # redis+sentinel://: redislock finds the primary and follows it after a failover, without losing the lock.
+#
+# no-tsan, no-static: it mostly waits for failovers; connect.bats also moves a holder to another server.
+# bats file_tags=no-tsan,no-static
 
 load ../lib/common
 load ../lib/locks

@@ -1,6 +1,9 @@
 #!/usr/bin/env bats
 # Errors and invalid replies of a server. redislock must not crash or report an error as a held lock. It prints one
 # line with the server and its error.
+#
+# no-tsan, no-static: it tests the meaning of replies, which does not depend on threads or on linking.
+# bats file_tags=no-tsan,no-static
 
 load ../lib/common
 load ../lib/locks

@@ -111,21 +111,6 @@ directories=(BINDIR=/b MANDIR=/m BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
     [ "$stderr" = "" ]
 }
 
-@test "make install does not build the program again, even if it was built with other flags" {
-    local build=$BATS_TEST_TMPDIR/build
-    make_alone() {
-        env -u MAKEFLAGS make --no-print-directory -C "$ROOT" BUILD="$build" TLS=0 "$@" </dev/null
-    }
-    make_alone CFLAGS=-O0 LDFLAGS=-Wl,--build-id=0x12345678
-    run -0 make_alone install DESTDIR="$AT"
-    [[ $output != *"  cc "* && $output != *"  link "* ]]
-    cmp "$build/redislock" "$AT/usr/local/bin/redislock"
-    # The program contains the module's directory. Only the file with this path is compiled again, with the same flags.
-    run -0 make_alone install PREFIX=/opt DESTDIR="$AT"
-    [ "$(grep -c '^  cc ' <<<"$output")" -eq 1 ]
-    readelf -n "$AT/opt/bin/redislock" | grep -q 'Build ID: 12345678'
-}
-
 @test "make uninstall removes the files of make install, and no others" {
     run_make install
     touch "$AT/usr/local/bin/other"

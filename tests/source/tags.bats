@@ -29,13 +29,13 @@ refuses() {
     refuses 'use the tag timing' "$(printf '%s=1' BATS_TEST_RETRIES)"
 }
 
-@test "a suite is selected unless it has the tag" {
+@test "a step gets every suite of its folders, unless a tag says otherwise" {
     cd "$ROOM"
-    : >new
-    echo '# bats file_tags=no-asan,no-valkey' >both
-    echo '# bats file_tags=no-valkey' >one
-    assert_equal "$("$TAGS" without no-asan new both one | xargs)" 'new one'
-    assert_equal "$("$TAGS" without no-valkey new both one | xargs)" new
-    run -0 "$TAGS" without no-tsan new
-    assert_output new
+    mkdir -p tests/{in,out}
+    touch tests/{in,out}/new.bats
+    echo '# bats file_tags=no-asan,no-valkey' | tee tests/{in,out}/leaves.bats
+    echo '# bats file_tags=asan' >tests/out/joins.bats
+    assert_equal "$("$TAGS" select asan tests/in/ | xargs)" 'tests/in/new.bats tests/out/joins.bats'
+    assert_equal "$("$TAGS" select valkey tests/{in,out}/ | xargs)" 'tests/in/new.bats tests/out/joins.bats tests/out/new.bats'
+    assert_equal "$("$TAGS" select tsan tests/in/ | xargs)" 'tests/in/leaves.bats tests/in/new.bats'
 }
