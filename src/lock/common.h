@@ -183,11 +183,11 @@ struct lock_wait {
 struct lock_functions {
     void (*close)(struct lock *lock);
     /*
-     * Acquires the lock. After any other result, repeat or cancel it. Unless `head_start_ms` is 0,
-     * returns LOCK_HEAD_START instead if the lock is missing or expires within this time.
+     * Acquires the lock. After any other result, repeat or cancel it. Returns LOCK_HEAD_START
+     * instead if `head_start` leaves the lock to a holder.
      */
-    enum lock_result (*acquire)(struct lock *lock, enum acquire_mode mode, int64_t head_start_ms,
-                                const struct deadline *deadline);
+    enum lock_result (*acquire)(struct lock *lock, enum acquire_mode mode,
+                                struct head_start head_start, const struct deadline *deadline);
     /* After LOCK_HELD: sleeps until the next request is due. Otherwise as deadline_wait. */
     enum failure (*sleep)(struct lock *lock, struct lock_wait *wait,
                           const struct deadline *deadline);
@@ -201,7 +201,8 @@ struct lock_functions {
                                 const struct deadline *deadline);
     enum lock_result (*check)(struct lock *lock, int64_t fence, const struct deadline *deadline);
     void (*forget)(struct lock *lock);
-    int (*socket)(const struct lock *lock, int server);
+    bool (*listen)(struct lock *lock, const struct deadline *deadline);
+    struct pollfd (*watch)(const struct lock *lock, int server);
 };
 
 #endif

@@ -30,7 +30,7 @@ void lock_close(struct lock *lock);
  * Acquires the lock. If no server works, tries again until the deadline. With `count_skip`, the
  * server counts a skipped run if the lock is held. `progress` may be NULL.
  *
- * After an outage, a missing lock is first left to its holder, up to a second beyond the deadline.
+ * A missing lock is first left to its holder, even beyond the deadline: see missing_holder.h.
  */
 enum lock_result lock_acquire(struct lock *lock, bool count_skip,
                               const struct lock_progress *progress,
@@ -47,7 +47,7 @@ enum lock_result lock_wait(struct lock *lock, const struct lock_progress *progre
                            int64_t connect_ms, const struct deadline *deadline);
 
 /*
- * Makes one attempt to renew the lock. If the key of an exclusive lock is missing, but no other run
+ * Makes one attempt to renew the lock. If its key is missing, but no other run
  * can have held the lock in the meantime, it is restored. It is not restored with
  * settings->no_restore, or when it is time to stop the job.
  *
@@ -63,8 +63,14 @@ enum lock_result lock_extend(struct lock *lock, const struct deadline *deadline)
 int64_t lock_renew_at(const struct lock *lock);
 
 /*
+ * Call this after a renewal, so that other runs can wake this holder if its key is missing. That is
+ * optional, so there is no error. Returns false if the attempt has cost a connection.
+ */
+bool lock_listen(struct lock *lock, const struct deadline *deadline);
+
+/*
  * Fills one entry for each server, and returns their number. If poll(2) reports an event for one,
- * the server has closed the connection and may have lost the lock, so renew it at once.
+ * the server has closed the connection or sent a message. The lock may be missing, so renew it.
  */
 int lock_watch(const struct lock *lock, struct pollfd sockets[LOCK_SERVERS_MAX]);
 

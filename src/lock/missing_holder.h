@@ -6,6 +6,8 @@
  *   without a release, the waiter does not acquire the lock until that lease is over.
  * - The head start: after an outage, any holder gets a moment to restore its key or to report its
  *   success. A quorum has one head start for all servers.
+ * - Woken holders: a holder that listens to its channel gets a head start as well, to restore its
+ *   key or to stop its job. So do shared and slot holders after one of them was restored.
  *
  * Times that end with _server_ms are by the server's clock, the others by clock_boot_ms.
  */
@@ -33,6 +35,20 @@ struct missing_holder {
     struct known_holder known;
     bool saw_outage; /* since the last answer to ACQUIRE */
 };
+
+enum yield {
+    YIELD_TO_NOBODY,
+    YIELD_TO_RESTORING, /* shared and slot holders */
+    YIELD_TO_LISTENING  /* also those */
+};
+
+/* The holders to which one request leaves a missing lock. */
+struct head_start {
+    int64_t outage_ms; /* not 0: all, also if the lock only expires within this time */
+    enum yield yields_to;
+};
+
+#define NO_HEAD_START ((struct head_start){0, YIELD_TO_NOBODY})
 
 /* --- Events --- */
 
@@ -63,5 +79,8 @@ int64_t missing_holder_check_at(const struct missing_holder *missing);
  */
 int64_t missing_holder_head_start_ms(const struct missing_holder *missing, int64_t ttl_ms,
                                      bool awaits_success);
+
+/* Returns the holders that may delay an attempt, if they have done so for `delayed_ms`. */
+enum yield missing_holder_yields_to(int64_t delayed_ms);
 
 #endif

@@ -1,4 +1,5 @@
--- UNLOCK: removes the holders that an operator has seen, but no newer ones, and not a pause.
+-- UNLOCK: removes the holders that an operator has seen, but no newer ones, and not a pause. They are woken, so
+-- that they stop their jobs at once.
 --
 -- KEYS  see lib/base.lua
 -- Reply {"OK", number of removed holders}
@@ -10,6 +11,7 @@ local request_id = ARGV[1] .. ':' .. #ARGV .. ':' .. #done_host .. ':' -- a repe
 -- include value
 -- include record
 -- include holders
+-- include recovery
 -- include queue
 -- include once
 
@@ -38,7 +40,7 @@ local function open_lock(removed)
   if redis.call('EXISTS', KEYS[1]) == 0 then
     set_fields(FIELD.last_fence, digits(next_fence()))
   end
-  pass_on()
+  pass_on_after_loss()
   if done_host ~= '' then
     set_done({requested = now(), host = done_host, ended = now(), duration = -1})
     wake_all()

@@ -36,9 +36,11 @@ struct client_link {
     struct connection connection;
     char address[URL_HOST_MAX + 16]; /* for messages; "": the name of the client says enough */
     struct reply_reader *reader;
-    bool has_received;
+    uint64_t received;     /* bytes */
+    uint64_t received_max; /* 0: no limit */
     bool has_called;
     bool subscribed;
+    const char *channel; /* of a holder, to which each call subscribes again; or NULL */
 };
 
 struct client {
@@ -57,6 +59,7 @@ struct client {
     int64_t replied_ms;   /* when the last call succeeded */
     bool was_broken;      /* a connection has failed that an earlier call had used */
     int64_t sent_ms;      /* just before the last commands were sent (clock_boot_ms) */
+    int64_t flooded_ms;   /* when link.channel last had too many messages; 0: never */
     bool outcome_unknown; /* the server may have run them, but its replies are missing */
 
     struct text why;
@@ -89,7 +92,9 @@ void client_close(struct client *client);
 
 /*
  * Sends commands in one write and reads their replies, which are valid until the next call. An
- * error reply is a reply, too: see client_refused. Cancels a subscription. Disconnects on failure.
+ * error reply is a reply, too: see client_refused. Disconnects on failure.
+ *
+ * Cancels a subscription, except that to link.channel if `delivers_late` is false.
  */
 enum failure client_call(struct client *client, const struct client_command *commands, int count,
                          const struct reply **replies, const struct deadline *deadline);
@@ -102,6 +107,9 @@ enum failure client_ping(struct client *client, const struct deadline *deadline)
  * client_call.
  */
 void client_subscribed(struct client *client);
+
+/* Does the same for a subscription that outlasts calls. `channel` must outlive the connection. */
+void client_keep_subscribed(struct client *client, const char *channel);
 
 /*
  * Waits for a message. `*message` is its text, which is valid until the next call. FAILURE_NONSENSE:

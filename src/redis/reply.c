@@ -236,6 +236,16 @@ enum reply_reader_result reply_reader_next(struct reply_reader *reader, const st
     return REPLY_READER_DONE;
 }
 
+bool reply_reader_has_more(const struct reply_reader *reader)
+{
+    return reader->parser->pos < reader->parser->len;
+}
+
+bool reply_is_push(const struct reply *reply, const char *kind)
+{
+    return reply->kind == REPLY_ARRAY && reply->count == 3 && reply_is(&reply->items[0], kind);
+}
+
 bool reply_is(const struct reply *reply, const char *text)
 {
     return (reply->kind == REPLY_STRING || reply->kind == REPLY_STATUS) &&

@@ -32,6 +32,9 @@ struct reply {
 /* Returns true if the reply is a string or a status with this text. */
 bool reply_is(const struct reply *reply, const char *text);
 
+/* Returns true for a reply of pub/sub: "subscribe", "unsubscribe" or "message". */
+bool reply_is_push(const struct reply *reply, const char *kind);
+
 /* Overwrites passwords in the text of a reply, before it is printed. */
 void reply_hide_secrets(const struct reply *reply);
 
@@ -54,6 +57,9 @@ void reply_reader_reset(struct reply_reader *reader);
 
 /* Adds data from the server. Returns false if a reply is too large. Then close the connection. */
 bool reply_reader_feed(struct reply_reader *reader, const char *bytes, size_t length);
+
+/* Returns true if there is data after the last reply. */
+bool reply_reader_has_more(const struct reply_reader *reader);
 
 enum reply_reader_result { REPLY_READER_DONE, REPLY_READER_MORE, REPLY_READER_BROKEN };
 

@@ -10,6 +10,8 @@
 #ifndef REDISLOCK_REDIS_SERVER_H
 #define REDISLOCK_REDIS_SERVER_H
 
+#include <poll.h>
+
 #include "redis/primary.h"
 
 /* Everything that the pointers lead to must outlive the server. */
@@ -108,13 +110,24 @@ enum failure server_nonsense(struct server *server, const char *what);
  */
 uint64_t server_connection(const struct server *server);
 
-/*
- * Returns the socket or -1. Only use it to poll for POLLRDHUP, which means that the server has
- * closed the connection.
- */
+/* Returns the socket or -1. Only use it with poll(2). */
 int server_socket(const struct server *server);
 
 void server_disconnect(struct server *server);
+
+/* --- The subscription of a holder --- */
+
+/*
+ * Tries to subscribe to `channel`, until the connection ends or a call has SERVER_RELEASES. Each call
+ * discards the messages before it. Returns false if the attempt has cost the connection.
+ */
+bool server_subscribe(struct server *server, const char *channel, const struct deadline *deadline);
+
+/* Returns that channel, or NULL if there is no such subscription. */
+const char *server_channel(const struct server *server);
+
+/* Returns what to poll for: the end of the connection, or a message in that channel. */
+struct pollfd server_watch(const struct server *server);
 
 /* --- For redis/script --- */
 

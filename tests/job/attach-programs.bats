@@ -24,7 +24,7 @@ busy_script() {
 
 lose_lock() {
     rcli set lock:k other px 60000
-    rcli client kill type normal # redislock connects again and renews the lock at once
+    rcli client kill user default # redislock connects again and renews the lock at once
 }
 
 assert_programs_end() {

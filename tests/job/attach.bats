@@ -503,7 +503,7 @@ stay'
     run_script one dash stubborn 5>"$ROOM/events"
     wait_until 5000 event_seen "$ROOM/events" stopping
     rcli set lock:job other px 60000 >/dev/null
-    rcli client kill type normal || true # redislock connects again and renews the lock at once
+    rcli client kill user default || true # redislock connects again and renews the lock at once
     reap one 15000
     assert_status 137
 }
@@ -625,7 +625,7 @@ LINES
     OPTIONS='-t 3 --password-file password --status-fd 5' run_script one dash 5>"$ROOM/events"
     echo second >password
     REDISCLI_AUTH=first rcli config set requirepass second
-    REDISCLI_AUTH=second rcli client kill type normal || true
+    REDISCLI_AUTH=second rcli client kill user default || true
     local before
     before=$(grep -c extended "$ROOM/events" || true)
     wait_until 10000 event_seen "$ROOM/events" extended $((before + 2))

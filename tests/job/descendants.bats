@@ -295,7 +295,7 @@ only_child_is() {
     spawn job lock -t 90 --max-runtime 1s -k 30 k -- "$WITNESS" --out "$LOG" --signals inf
     wait_for_line "$LOG" '^signal TERM'
     rcli set lock:k other px 60000
-    rcli client kill type normal || true # redislock connects again and renews the lock at once
+    rcli client kill user default || true # redislock connects again and renews the lock at once
     reap job 15000
     assert_status 124
     assert_line_stderr 'the lock was lost while the command was running: it is now held by another program'

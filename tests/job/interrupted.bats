@@ -202,7 +202,7 @@ assert_only_daemon_is_left() {
     REDISLOCK_KILL_AFTER=100ms interrupted_job
     remains
     rcli set lock:k other px 60000
-    rcli client kill type normal # redislock connects again and renews the lock at once
+    rcli client kill user default # redislock connects again and renews the lock at once
     reap job
     assert_status 143
     assert_line_stderr 'lost the lock'

@@ -63,7 +63,7 @@ queue_up_all() {
 
 # all_listen NUMBER: succeeds if NUMBER waiters have subscribed to their channels; for wait_until.
 all_listen() {
-    (($(rcli pubsub channels 'lock:*' | grep -c .) == $1))
+    (($(rcli pubsub channels 'lock:*:queue:*' | grep -c .) == $1))
 }
 
 # reap_all VAR...: asserts that all of them end with status 0 and without messages.

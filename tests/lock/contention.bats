@@ -58,7 +58,7 @@ ROUNDS='for round in $(seq "$0"); do
     local before
     contend 8 sh -c "$ROUNDS" 3 -u "unix://$SOCK" -t 2s
     while ! all_gone "${CONTENDERS[@]}"; do
-        printf 'script flush\nclient kill type normal skipme yes\n' | rcli >/dev/null
+        printf 'script flush\nclient kill user default skipme yes\n' | rcli >/dev/null
         before=$(calls evalsha)
         wait_until 5000 called_or_done "$before"
     done

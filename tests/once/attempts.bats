@@ -84,7 +84,7 @@ attempt() {
 @test "a holder restores the count together with its lock" {
     runs holder --once 1h --attempts 1 job
     rcli flushall >/dev/null
-    rcli client kill type normal >/dev/null
+    rcli client kill user default >/dev/null
     await holder restored
     kill -KILL "$holder"
     attempt 1

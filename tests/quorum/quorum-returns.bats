@@ -30,7 +30,7 @@ on_all() {
     on_all config set requirepass new
     echo new >"$ROOM/password"
     REDISCLI_AUTH=new
-    on_all client kill type normal skipme yes
+    on_all client kill user default skipme yes
     pause 1
     on_all del lock:job
     unset REDISCLI_AUTH
@@ -43,7 +43,7 @@ on_all() {
     hold_all job -t 2 job
     for server in s1 s2; do
         rcli_at $server config set requirepass new >/dev/null
-        REDISCLI_AUTH=new rcli_at $server client kill type normal >/dev/null
+        REDISCLI_AUTH=new rcli_at $server client kill user default >/dev/null
     done
     reap job
     assert_status 79
@@ -56,7 +56,7 @@ on_all() {
     redis_kill9 s3
     hold_all job -t 60 job
     mv "$socket" "$socket.away"
-    _rcli "$socket.away" client kill type normal >/dev/null
+    _rcli "$socket.away" client kill user default >/dev/null
     kill -TERM "$job"
     pause 1
     mv "$socket.away" "$socket"

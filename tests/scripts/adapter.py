@@ -49,10 +49,11 @@ def read_status(items: list[Any]) -> Reply:
 # `once` is the DUR of --once, `age` the time since the run was requested, and `first_age` that of its first attempt.
 
 def acquire(run: Run, purpose: str = "try", *, once: int = 0, age: int = 0, attempts: int = 0, head_start: int = 0,
-            seen: Run | None = None, mark: int | str = "", number: int = 0) -> Request:
+            seen: Run | None = None, mark: int | str = "", number: int = 0, yields_to: str = "") -> Request:
     """`seen` is the last holder that the run has seen. Without its `mark`, its lease is over."""
     return Request("acquire", [CLIENT_NOW, run.entry, run.ttl, purpose, once, age, attempts, head_start,
-                               seen.fence if seen else 0, mark, number, ALIVE_TIME], "value attempt first_age")
+                               seen.fence if seen else 0, mark, number, ALIVE_TIME, yields_to],
+                   "value attempt first_age")
 
 
 def cancel(run: Run, *, tombstone: int = 0, skip: bool = False) -> Request:
@@ -86,7 +87,8 @@ def renew(run: Run) -> Request:
 
 
 def restore(run: Run, *, fence: int = 0, once: int = 0, attempt: int = 1, first_age: int = 0) -> Request:
-    return Request("restore", [CLIENT_NOW, run, TTL, fence or run.fence, once, attempt, first_age])
+    slots = run.mode if run.slot else 1
+    return Request("restore", [CLIENT_NOW, run, TTL, fence or run.fence, once, attempt, first_age, slots])
 
 
 def resume(seen: Run | str) -> Request:

@@ -162,7 +162,7 @@ refute_in() {
     hold job -v -t 2s --password-file "$ROOM/password" job
     wait_for_line "$ROOM/job.err" 'renewed the lock'
     printf 'second\n' >"$ROOM/password"
-    printf 'auth first\nconfig set requirepass second\nclient kill type normal skipme yes\n' |
+    printf 'auth first\nconfig set requirepass second\nclient kill user default skipme yes\n' |
         rcli >/dev/null
     wait_until 10000 renewed job $(($(renewals job) + 3))
     let_go job
@@ -311,7 +311,7 @@ time.sleep(100)' "$port"
     wait_until 10000 holds_on old lock:job
     pause 1.1 # redislock looks up a name at most once a second
     echo '127.0.0.2 moving' >"$ROOM/hosts"
-    rcli_at old client kill type normal skipme yes >/dev/null
+    rcli_at old client kill user default skipme yes >/dev/null
     wait_until 10000 holds_on new lock:job
     kill -TERM "$job"
     reap job

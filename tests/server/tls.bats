@@ -460,7 +460,7 @@ assert_one_start() {
     rm "$ROOM/ca.crt"
     mkfifo "$ROOM/ca.crt"
     exec 8<>"$ROOM/ca.crt"
-    rcli client kill type normal skipme yes
+    rcli client kill user default skipme yes
     kill -TERM "$(sed -n 's/^ready //p' "$ROOM/ready")"
     reap job 20000
     assert_status 6

@@ -35,8 +35,8 @@ static enum step next_step(void)
     return run.next[1] == END ? *run.next : *run.next++;
 }
 
-static enum lock_result acquire(struct lock *lock, enum acquire_mode mode, int64_t head_start_ms,
-                                const struct deadline *deadline)
+static enum lock_result acquire(struct lock *lock, enum acquire_mode mode,
+                                struct head_start head_start, const struct deadline *deadline)
 {
     const enum step step = next_step();
     (void)mode;
@@ -51,7 +51,7 @@ static enum lock_result acquire(struct lock *lock, enum acquire_mode mode, int64
         lock->was_refused = true;
         return LOCK_HELD;
     }
-    return step == MISSING && head_start_ms > 0 ? LOCK_HEAD_START : attempt_succeeds(lock);
+    return step == MISSING && head_start.outage_ms > 0 ? LOCK_HEAD_START : attempt_succeeds(lock);
 }
 
 static enum failure sleep_a_second(struct lock *lock, struct lock_wait *wait,

@@ -28,6 +28,9 @@ static void test_head_start(void)
     CHECK(missing_holder_head_start_ms(&missing, TTL_MS, false) > 0, "a failure does not end it");
     missing_holder_end_attempt(&missing, true);
     CHECK_INT(missing_holder_head_start_ms(&missing, TTL_MS, false), 0, "an answer ends it");
+    CHECK(missing_holder_yields_to(1999) == YIELD_TO_LISTENING, "a listener gets 2 s");
+    CHECK(missing_holder_yields_to(2000) == YIELD_TO_RESTORING, "a restore gets more time");
+    CHECK(missing_holder_yields_to(5000) == YIELD_TO_NOBODY, "the delay has an end");
 }
 
 int main(void)

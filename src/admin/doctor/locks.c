@@ -118,14 +118,44 @@ static void try_waiting(struct trial *trial)
     lock_close(other);
 }
 
+static bool accepts(struct server *server, const char *const *words,
+                    const struct deadline *deadline)
+{
+    const struct reply *reply;
+    return server_ask(server, words, &reply, deadline) == NO_FAILURE && reply->kind != REPLY_ERROR;
+}
+
+/* The holder must be able to subscribe, and other runs to find and wake it. */
+static void try_waking(const struct trial *trial, struct lock *lock)
+{
+    struct deadline deadline = deadline_sooner(doctor_deadline(trial->doctor), lock_renew_at(lock));
+    (void)lock_listen(lock, &deadline);
+    const char *channel = server_channel(lock->server);
+    const char *const find[] = {"PUBSUB", "NUMSUB", channel, NULL};
+    const char *const wake[] = {"PUBLISH", channel, "renew", NULL};
+    deadline = doctor_deadline(trial->doctor);
+    if (channel != NULL && accepts(lock->server, find, &deadline) &&
+        accepts(lock->server, wake, &deadline))
+        doctor_ok("a new run can wake a holder whose key is missing");
+    else
+        doctor_warn(
+            "holders cannot be woken, so the protection against a second job after a flush, "
+            "an eviction or --unlock is missing: use a server with pub/sub, and allow "
+            "+subscribe +unsubscribe +publish +pubsub and the channels %s*",
+            trial->settings.prefix);
+}
+
 static bool use_lock(struct trial *trial, struct lock *lock)
 {
     if (!passed(trial, lock, "acquire", acquire(trial, lock), LOCK_OK))
         return false;
     const struct deadline deadline = doctor_deadline(trial->doctor);
     bool renewed = passed(trial, lock, "renew", lock_renew(lock, &deadline), LOCK_OK);
-    if (renewed && trial->settings.mode == LOCK_MODE_EXCLUSIVE && trial->settings.server_count == 1)
+    if (renewed && trial->settings.mode == LOCK_MODE_EXCLUSIVE &&
+        trial->settings.server_count == 1) {
+        try_waking(trial, lock);
         try_waiting(trial);
+    }
     return release(trial, lock, NULL) && renewed;
 }
 

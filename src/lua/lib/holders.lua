@@ -78,13 +78,18 @@ local function has_room(waiter)
   return not read_lock() and (count_shared_holders() < waiter.slots or waiter.mode == 's')
 end
 
--- Returns the lowest slot that is not in use.
-local function free_slot()
+-- Returns the set of the slots that are in use.
+local function used_slots()
   local used = {}
   for _, text in ipairs(shared_values()) do
     used[parse_value(text).slot or 0] = true
   end
-  local slot = 1
+  return used
+end
+
+-- Returns the lowest slot that is not in use.
+local function free_slot()
+  local used, slot = used_slots(), 1
   while used[slot] do
     slot = slot + 1
   end

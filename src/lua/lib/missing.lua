@@ -28,17 +28,39 @@ local function is_missing_within(span)
   return redis.call('EXISTS', KEYS[4]) == 0 and (not lease or lease >= 0 and lease < span)
 end
 
--- Returns why the request `asking` of `waiter` must leave the lock to its last holder, or nil:
---   "head start"    The client has seen an outage, after which holders need a moment to restore their keys.
+-- Returns true if the request wakes holders, and the last holder has not reported its end.
+local function may_have_listener(asking)
+  return asking.yields_to == 'listening' and ended_run().fence ~= get_number(FIELD.last_fence)
+end
+
+-- Returns false if why_holder_may_run cannot find a reason for a lock without waiters.
+local function may_have_missing_holder(asking)
+  return asking.head_start > 0 or asking.known_mark or may_have_listener(asking) or holders_are_restoring()
+end
+
+-- Wakes the holders of a missing lock. Returns why the request `asking` of `waiter` must leave it to them, or nil:
+--   "outage"        The client has seen one, after which holders need a moment to reconnect.
 --   "known holder"  The client has seen the holder, whose lease is not over and which has not released the lock.
+--   "listening"     A holder is about to restore its key or to stop its job.
+--   "restoring"     A shared or slot holder has just restored its value, and slower ones may follow.
 --   "first waiter"  The holder has not reported its end. The client has not seen it, but the first waiter may have.
 local function why_holder_may_run(asking, waiter, is_exhausted)
   if asking.head_start > 0 and is_missing_within(asking.head_start) then
-    return 'head start'
+    return 'outage'
   elseif read_lock() then
     return nil
-  elseif asking.known_mark and not has_ended(asking.known_fence, asking.known_mark) then
+  end
+  local is_woken = may_have_listener(asking) and count_shared_holders() == 0 and wake_holders()
+  -- A frozen holder stays subscribed. It must not delay a client that has waited out its lease.
+  local knows_last_holder = asking.known_fence > 0 and asking.known_fence == get_number(FIELD.last_fence)
+  if asking.known_mark and not has_ended(asking.known_fence, asking.known_mark) then
     return 'known holder'
+  elseif find_pause() then
+    return nil -- no run can start, and waiters see the pause instead of a holder
+  elseif is_woken and not knows_last_holder then
+    return 'listening'
+  elseif asking.yields_to ~= '' and holders_are_restoring() and has_room(waiter) then
+    return 'restoring'
   end
   local fence = current_run().fence
   if not is_exhausted and fence == get_number(FIELD.last_fence) and fence ~= asking.known_fence and

@@ -8,6 +8,7 @@ local FIELD = {
   last_queue_number = 'ticket',
   slots_in_use = 'slots',
   current_run = 'current', -- see current.lua
+  last_restore = 'restored', -- see recovery.lua
 
   -- Counters
   runs_total = 'runs',

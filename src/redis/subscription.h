@@ -1,0 +1,30 @@
+/*
+ * Subscribes a holder to a channel, on the connection that it also uses for renewals.
+ *
+ * A renewal must not depend on this. So pub/sub is first tried between two renewals, and only a
+ * connection on which it has worked sends it together with a renewal.
+ */
+#ifndef REDISLOCK_REDIS_SUBSCRIPTION_H
+#define REDISLOCK_REDIS_SUBSCRIPTION_H
+
+#include <poll.h>
+
+#include "redis/primary.h"
+
+/* Starts as zero. */
+struct subscription {
+    uint64_t refused_until; /* the number of the last connection on which not to try it */
+    int connections_lost;   /* by the last attempts in a row */
+};
+
+/*
+ * Subscribes the present connection, unless it has subscribed or failed to. Returns false if the
+ * attempt has cost the connection.
+ */
+bool subscription_try(struct subscription *subscription, struct primary *primary,
+                      const char *channel, const struct deadline *deadline);
+
+/* Returns what to poll for: the end of the connection, or a message. */
+struct pollfd subscription_watch(const struct client *client);
+
+#endif
