@@ -57,7 +57,7 @@ well_formed() {
 }
 
 @test "the screenshots show successful runs" {
-    grep -q 'host-[ab] got the lock and ran the job' "$PICTURES/demo.svg"
+    grep -q 'web-2 was waiting, and took over' "$PICTURES/demo.svg"
     grep -q 'The demo is complete' "$PICTURES/demo.svg"
     grep -q 'locks under .*q quits' "$PICTURES/view.svg"
     grep -qE '\[#+-+\] nightly-report +web-2 [0-9]+ report\.sh' "$PICTURES/view.svg"
