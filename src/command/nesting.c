@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "cli/value.h"
 #include "job/ancestors.h"
+#include "job/nested.h"
 #include "job/process.h"
 
 #define CHECK_MS  1000
@@ -33,8 +34,10 @@ static bool is_local_process(const struct holder *holder)
     if (!holder_is_on_this_host(holder) || !process_is_on_host())
         return false;
     char name[64];
+    struct process process;
     process_read_name((pid_t)holder->pid, name, sizeof(name));
-    return strcmp(name, holder->command) == 0 || process_is_redislock((pid_t)holder->pid);
+    return strcmp(name, holder->command) == 0 ||
+           (process_read((pid_t)holder->pid, &process) && nested_is_redislock(&process));
 }
 
 /*

@@ -5,11 +5,10 @@
 #include "job/ancestors.h"
 
 #include <signal.h>
-#include <string.h>
 #include <unistd.h>
 
+#include "job/nested.h"
 #include "job/process.h"
-#include "job/watchdog.h"
 
 /*
  * A handler for this signal stands for --wait-descendants. Every user can see it in /proc, exec(2)
@@ -31,38 +30,15 @@ void ancestors_announce_waiting(void)
     sigaction(WAITING_SIGNAL, &action, NULL);
 }
 
-static bool is_watchdog(pid_t pid)
-{
-    char name[64];
-    process_read_name(pid, name, sizeof(name));
-    return strcmp(name, WATCHDOG_NAME) == 0;
-}
-
-/*
- * The children of a redislock are its watchdog process, then its command, and then the orphans. The
- * watchdog process ends with the job.
- */
-static bool has_adopted(pid_t redislock, pid_t child)
-{
-    pid_t children[PROCESS_CHILDREN_MAX];
-    size_t count = process_read_children(redislock, children);
-    for (size_t i = 0; i + 1 < count && children[i] != child; i++) {
-        struct process watchdog;
-        if (is_watchdog(children[i]) && process_read(children[i], &watchdog))
-            return watchdog.has_ended || children[i + 1] != child;
-    }
-    return false;
-}
-
 enum ancestor ancestors_find_holder(pid_t holder)
 {
     bool is_detached = false;
     struct process child = {.pid = getpid(), .parent = getppid()};
     for (struct process parent; process_read(child.parent, &parent); child = parent) {
-        bool is_redislock = process_is_redislock(parent.pid);
+        bool is_redislock = nested_is_redislock(&parent);
         if (is_redislock && (parent.caught & process_signal_bit(WAITING_SIGNAL)) != 0)
             is_detached = false;
-        else if (is_redislock && has_adopted(parent.pid, child.pid))
+        else if (is_redislock && nested_has_adopted(parent.pid, child.pid))
             is_detached = true;
         if (holder != 0 ? parent.pid == holder : is_redislock)
             return is_detached ? ANCESTOR_DETACHED : ANCESTOR_WAITS;

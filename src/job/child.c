@@ -27,10 +27,9 @@
 
 static void prepare_child(const struct child_request *request, pid_t redislock)
 {
-    if (request->own_group) {
+    if (request->own_group)
         setpgid(0, 0);
-        watchdog_set_group(request->watchdog, getpid());
-    }
+    watchdog_set_command(request->watchdog, getpid(), request->own_group);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != redislock) /* it died before the line above, so the signal will not come */
         _exit(1);

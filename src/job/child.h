@@ -32,7 +32,7 @@ struct child_request {
     struct child_environment environment;
     const struct signals *signals;
     bool own_group; /* false: the command shares our process group, and so the terminal */
-    const struct watchdog *watchdog; /* receives this group */
+    const struct watchdog *watchdog; /* receives the command or its group */
     int64_t not_after_ms;            /* on clock_boot_ms; CLOCK_NEVER: no limit */
 };
 

@@ -8,6 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "job/nested.h"
+
 #define ENVIRON_BYTES ((size_t)2 * 1024 * 1024) /* more than exec(2) accepts by default */
 #define DESCENDANT    1U                        /* the mark in a table */
 
@@ -39,19 +41,25 @@ bool descendants_is_child(const struct descendants *who, const struct process *p
 {
     if (process->parent != who->root || process->pid == who->except)
         return false;
-    if (process->start <= process_ticks(who->since_ms) + 1 &&
-        !is_later_pid(process->pid, who->first))
+    bool may_be_older = process->is_hidden ? process->group != who->first
+                                           : process->start <= process_ticks(who->since_ms) + 1;
+    if (may_be_older && !is_later_pid(process->pid, who->first))
         return false;
     return who->markers == NULL || has_markers(process->pid, who->markers);
 }
 
-static bool find_descendants(const struct descendants *who, struct process_table *table)
+bool descendants_find(const struct descendants *who, struct process_table *table)
 {
     if (!process_table_read(table, who->since_ms))
         return false;
+    (void)process_table_add_hidden(table, who->root);
     for (size_t i = 0; i < table->count; i++)
         table->at[i].marks = descendants_is_child(who, &table->at[i]) ? DESCENDANT : 0;
     process_table_inherit(table, DESCENDANT);
+    /* The hidden child of a hidden process is found later, when the root has adopted it. */
+    for (size_t i = 0; i < table->count; i++)
+        if (table->at[i].marks != 0 && process_table_add_hidden(table, table->at[i].pid))
+            process_table_inherit(table, DESCENDANT);
     return true;
 }
 
@@ -65,7 +73,8 @@ struct delivery {
 /*
  * Returns true if another redislock, which is a part of the job, passes the signal on to this
  * process. Some programs skip their cleanup if they get a signal twice. The other redislock only
- * signals the group of its command, which it has created in its own session.
+ * signals the group of its command, which it has created in its own session. A hidden process
+ * that has created such a group is treated as a redislock.
  */
 static bool is_passed_on(const struct process_table *table, const struct delivery *delivery,
                          const struct process *process)
@@ -75,7 +84,7 @@ static bool is_passed_on(const struct process_table *table, const struct deliver
         return false;
     const struct process *parent = process_table_find(table, leader->parent);
     return parent != NULL && (parent->marks & delivery->mark) != 0 &&
-           parent->session == leader->session && process_is_redislock(parent->pid);
+           parent->session == leader->session && (parent->is_hidden || nested_is_redislock(parent));
 }
 
 static int deliver(const struct process_table *table, const struct delivery *delivery)
@@ -98,7 +107,7 @@ static int deliver(const struct process_table *table, const struct delivery *del
 static int find_and_deliver(const struct descendants *who, const struct delivery *delivery)
 {
     struct process_table table;
-    if (!find_descendants(who, &table))
+    if (!descendants_find(who, &table))
         return -1;
     int running = deliver(&table, delivery);
     process_table_free(&table);
@@ -141,10 +150,16 @@ bool descendants_have_ended(void)
     return waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD;
 }
 
+bool descendants_are_in_group(pid_t group)
+{
+    siginfo_t child;
+    return waitid(P_PGID, (id_t)group, &child, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
 int descendants_name(const struct descendants *who, struct text *names)
 {
     struct process_table table;
-    if (!find_descendants(who, &table))
+    if (!descendants_find(who, &table))
         return -1;
     int running = process_table_name(&table, DESCENDANT, names);
     process_table_free(&table);

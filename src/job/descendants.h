@@ -22,6 +22,9 @@ struct descendants {
     char *const *markers;
 };
 
+/* As process_table_read, but includes hidden descendants. Only the descendants have a mark. */
+bool descendants_find(const struct descendants *who, struct process_table *table);
+
 /*
  * Sends `signal` to every running descendant outside of process group `except_group` (0: to all),
  * and returns the number of running descendants, inside and outside of the group. `signal` 0 only
@@ -50,6 +53,12 @@ bool descendants_are_only(const struct descendants *who, pid_t command);
 
 /* Returns true if this process has no children, not even adopted ones. Works without /proc. */
 bool descendants_have_ended(void);
+
+/*
+ * Returns true if this process has a child in `group`, so that the number cannot belong to a later
+ * group. Works without /proc.
+ */
+bool descendants_are_in_group(pid_t group);
 
 /* As descendants_signal with 0, and adds "sleep (4711), …" to `names`. */
 int descendants_name(const struct descendants *who, struct text *names);

@@ -21,16 +21,23 @@
 #define TABLE_MAX       ((size_t)512 * 1024) /* processes; pages that are not used cost nothing */
 #define TABLE_BYTES     (TABLE_MAX * sizeof(struct process))
 #define ONLY_FORKED     0x40 /* PF_FORKNOEXEC of the kernel */
+#define COMPARE_FILES   0    /* KCMP_FILE of the kernel */
+#define PATH_BYTES      64
 
-size_t process_read_file(pid_t pid, const char *name, char *bytes, size_t size)
+static const char *path_of(pid_t pid, const char *name, char storage[PATH_BYTES])
 {
-    char path_storage[64];
-    struct text path = TEXT_OVER(path_storage);
+    struct text path = text_over(storage, PATH_BYTES);
     text_add(&path, "/proc/");
     text_add_int(&path, pid);
     text_add_char(&path, '/');
     text_add(&path, name);
-    return file_read_string(path.at, bytes, size);
+    return storage;
+}
+
+size_t process_read_file(pid_t pid, const char *name, char *bytes, size_t size)
+{
+    char path[PATH_BYTES];
+    return file_read_string(path_of(pid, name, path), bytes, size);
 }
 
 bool process_read(pid_t pid, struct process *process)
@@ -48,18 +55,18 @@ bool process_read(pid_t pid, struct process *process)
     at += strlen(") S");
     for (int i = STATE + 1; i <= CAUGHT; i++)
         fields[i] = strtoull(at, &at, 10);
-    *process =
-        (struct process){.pid = pid,
-                         .parent = (pid_t)fields[PARENT],
-                         .group = (pid_t)fields[GROUP],
-                         .session = (pid_t)fields[SESSION],
-                         .threads = (int)fields[THREADS],
-                         .start = (int64_t)fields[START],
-                         .caught = (uint32_t)fields[CAUGHT],
-                         .handled = (uint32_t)(fields[BLOCKED] | fields[IGNORED] | fields[CAUGHT]),
-                         .state = state,
-                         .has_ended = strchr("ZXx", state) != NULL && fields[THREADS] <= 1,
-                         .only_forked = (fields[FLAGS] & ONLY_FORKED) != 0};
+    *process = (struct process){.pid = pid,
+                                .parent = (pid_t)fields[PARENT],
+                                .group = (pid_t)fields[GROUP],
+                                .session = (pid_t)fields[SESSION],
+                                .threads = (int)fields[THREADS],
+                                .start = (int64_t)fields[START],
+                                .caught = (uint32_t)fields[CAUGHT],
+                                .blocked = (uint32_t)fields[BLOCKED],
+                                .ignored = (uint32_t)fields[IGNORED],
+                                .state = state,
+                                .has_ended = strchr("ZXx", state) != NULL && fields[THREADS] <= 1,
+                                .only_forked = (fields[FLAGS] & ONLY_FORKED) != 0};
     return true;
 }
 
@@ -74,7 +81,9 @@ size_t process_read_children(pid_t pid, pid_t children[PROCESS_CHILDREN_MAX])
     char name_storage[64];
     char list[PROCESS_CHILDREN_MAX * sizeof("4194304 ")];
     struct text name = TEXT_OVER(name_storage);
-    text_addf(&name, "task/%d/children", (int)pid);
+    text_add(&name, "task/");
+    text_add_int(&name, pid);
+    text_add(&name, "/children");
     (void)process_read_file(pid, name.at, list, sizeof(list));
     size_t count = 0;
     char *at = list;
@@ -83,21 +92,24 @@ size_t process_read_children(pid_t pid, pid_t children[PROCESS_CHILDREN_MAX])
     return count;
 }
 
-bool process_is_redislock(pid_t pid)
+static bool is_link_to(const char *path, const char *wanted)
 {
-    char name[64];
-    char own_name[64];
-    process_read_name(pid, name, sizeof(name));
-    process_read_name(getpid(), own_name, sizeof(own_name));
-    return strcmp(name, own_name) == 0;
+    char target[PATH_BYTES] = "";
+    return readlink(path, target, sizeof(target) - 1) > 0 && strcmp(target, wanted) == 0;
+}
+
+bool process_has_own_null_input(pid_t pid)
+{
+    char path[PATH_BYTES];
+    if (!is_link_to(path_of(pid, "fd/0", path), "/dev/null"))
+        return false;
+    return !is_link_to("/proc/self/fd/0", "/dev/null") ||
+           syscall(SYS_kcmp, getpid(), pid, COMPARE_FILES, 0L, 0L) > 0;
 }
 
 bool process_is_on_host(void)
 {
-    static const char host[] = "pid:[4026531836]"; /* PROC_PID_INIT_INO of the kernel */
-    char name[sizeof(host) + 1];
-    ssize_t length = readlink("/proc/self/ns/pid", name, sizeof(name));
-    return length == (ssize_t)strlen(host) && memcmp(name, host, strlen(host)) == 0;
+    return is_link_to("/proc/self/ns/pid", "pid:[4026531836]"); /* PROC_PID_INIT_INO */
 }
 
 uint32_t process_signal_bit(int signal)
@@ -105,12 +117,19 @@ uint32_t process_signal_bit(int signal)
     return signal < 32 ? 1U << (signal - 1) : 0;
 }
 
+static bool is_same(const struct process *process)
+{
+    struct process now;
+    if (process->is_hidden)
+        return getpgid(process->pid) == process->group;
+    return process_read(process->pid, &now) && now.start == process->start;
+}
+
 void process_signal(const struct process *process, int signal)
 {
     /* while the pidfd is open, the PID cannot belong to another process */
     int fd = (int)syscall(SYS_pidfd_open, process->pid, 0);
-    struct process now;
-    bool same = process_read(process->pid, &now) && now.start == process->start;
+    bool same = is_same(process);
     if (same && fd >= 0)
         syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0);
     else if (same)
@@ -205,6 +224,35 @@ struct process *process_table_find(const struct process_table *table, pid_t pid)
     return bsearch(&pid, table->at, table->count, sizeof(*table->at), compare_pid);
 }
 
+static void insert(struct process_table *table, const struct process *process)
+{
+    size_t i = table->count++;
+    for (; i > 0 && table->at[i - 1].pid > process->pid; i--)
+        table->at[i] = table->at[i - 1];
+    table->at[i] = *process;
+}
+
+bool process_table_add_hidden(struct process_table *table, pid_t parent)
+{
+    pid_t children[PROCESS_CHILDREN_MAX];
+    size_t count = process_read_children(parent, children);
+    size_t before = table->count;
+    for (size_t i = 0; i < count && table->count < TABLE_MAX; i++) {
+        pid_t pid = children[i];
+        struct process child;
+        if (process_table_find(table, pid) != NULL || process_read(pid, &child))
+            continue;
+        child = (struct process){.pid = pid,
+                                 .parent = parent,
+                                 .group = getpgid(pid),
+                                 .session = getsid(pid),
+                                 .is_hidden = true};
+        if (child.group >= 0 && child.session >= 0) /* otherwise it has just ended */
+            insert(table, &child);
+    }
+    return table->count > before;
+}
+
 void process_table_inherit(struct process_table *table, unsigned marks)
 {
     for (bool changed = true; changed;) { /* a child may have a lower PID than its parent */
@@ -229,7 +277,8 @@ int process_table_name(const struct process_table *table, unsigned mark, struct 
             continue;
         char name[64];
         process_read_name(process->pid, name, sizeof(name));
-        text_addf(names, "%s%s (%d)", running++ > 0 ? ", " : "", name, (int)process->pid);
+        text_addf(names, "%s%s (%d)", running++ > 0 ? ", " : "",
+                  process->is_hidden ? "hidden" : name, (int)process->pid);
     }
     return running;
 }

@@ -20,16 +20,18 @@ struct process {
     pid_t group;
     pid_t session;
     int threads;
-    int64_t start;    /* clock ticks since boot */
-    uint32_t caught;  /* signals with a handler; see process_signal_bit */
-    uint32_t handled; /* these, and those that are blocked or ignored */
+    int64_t start;   /* clock ticks since boot */
+    uint32_t caught; /* signals with a handler; see process_signal_bit */
+    uint32_t blocked;
+    uint32_t ignored;
     char state;       /* as ps(1) shows it: that of the main thread */
     bool has_ended;   /* it is a zombie, and none of its threads is running */
     bool only_forked; /* it has not executed a program of its own */
+    bool is_hidden;   /* by hidepid: only its PID, parent, group and session are known */
     unsigned marks;   /* bits for the user of a table; 0 at first */
 };
 
-/* Returns false if the process does not exist. */
+/* Returns false if the process does not exist or is hidden. */
 bool process_read(pid_t pid, struct process *process);
 
 /* Reads /proc/PID/NAME as a string. Returns its length, or 0 on failure. */
@@ -46,13 +48,16 @@ void process_read_name(pid_t pid, char *name, size_t size);
  */
 size_t process_read_children(pid_t pid, pid_t children[PROCESS_CHILDREN_MAX]);
 
-/* Returns true if a process has the same name as this one, so that it is probably a redislock. */
-bool process_is_redislock(pid_t pid);
+/*
+ * Returns true if its stdin is a /dev/null that it has not inherited from this process. Returns
+ * false if that is unknown, for example because a container forbids kcmp(2).
+ */
+bool process_has_own_null_input(pid_t pid);
 
 /* Returns false in a container, where process 1 is not the first process of the host. */
 bool process_is_on_host(void);
 
-/* Returns the bit of a signal in `caught` and `handled`, or 0 for a real-time signal. */
+/* Returns the bit of a signal in `caught`, `blocked` and `ignored`, or 0 for a real-time signal. */
 uint32_t process_signal_bit(int signal);
 
 /* Sends a signal, unless the PID now belongs to another process. */
@@ -73,6 +78,12 @@ struct process_table {
  */
 bool process_table_read(struct process_table *table, int64_t since_ms);
 void process_table_free(struct process_table *table);
+
+/*
+ * Adds the children of `parent` that /proc hides, and returns true if there are any. With the mount
+ * option hidepid, it even hides a user's own setgid programs and every other redislock.
+ */
+bool process_table_add_hidden(struct process_table *table, pid_t parent);
 
 /* Returns NULL if the table does not contain the process. */
 struct process *process_table_find(const struct process_table *table, pid_t pid);

@@ -54,15 +54,14 @@ static void close_other_descriptors(void)
 }
 
 /*
- * Since Linux 5.13, F_GETOWN_EX does not return a group that has ended, so the number cannot belong
- * to a later group.
+ * Since Linux 5.13, F_GETOWN_EX does not return a process or group that has ended, so the number
+ * cannot belong to a later one.
  */
-static void kill_group(void)
+static void kill_command(void)
 {
     struct f_owner_ex owner = {F_OWNER_PGRP, 0};
-    if (fcntl(shared.pipe_end, F_GETOWN_EX, &owner) == 0 && owner.type == F_OWNER_PGRP &&
-        owner.pid > 1)
-        kill(-owner.pid, SIGKILL);
+    if (fcntl(shared.pipe_end, F_GETOWN_EX, &owner) == 0 && owner.pid > 1)
+        kill(owner.type == F_OWNER_PGRP ? -owner.pid : owner.pid, SIGKILL);
 }
 
 static int watch(void *unused)
@@ -78,7 +77,7 @@ static int watch(void *unused)
             continue;
         if (watched[0].revents != 0) {
             /* In a user namespace, the kernel's own KILL does not reach processes of other users. */
-            kill_group();
+            kill_command();
             /* the kernel closes the descriptors of a dead process before its children get a new
                parent */
             while (getppid() == shared.redislock)
@@ -87,7 +86,7 @@ static int watch(void *unused)
             _exit(0);
         }
         if (watched[1].revents != 0) {
-            kill_group();
+            kill_command();
             plan->stop_job(plan->context, false);
             watched[1].fd = -1;
         }
@@ -148,11 +147,11 @@ bool watchdog_start(struct watchdog *watchdog, const struct watchdog_plan *plan)
     return true;
 }
 
-void watchdog_set_group(const struct watchdog *watchdog, pid_t group)
+void watchdog_set_command(const struct watchdog *watchdog, pid_t command, bool with_group)
 {
     /* fcntl(2): an event on the pipe sends a signal to the owner. The only event of this pipe is
        that its last write end closes. */
-    const struct f_owner_ex owner = {F_OWNER_PGRP, group};
+    const struct f_owner_ex owner = {with_group ? F_OWNER_PGRP : F_OWNER_PID, command};
     fcntl(watchdog->pipe[0], F_SETSIG, SIGKILL);
     fcntl(watchdog->pipe[0], F_SETOWN_EX, &owner);
     fcntl(watchdog->pipe[0], F_SETFL, O_ASYNC);

@@ -46,11 +46,11 @@ struct watchdog {
 bool watchdog_start(struct watchdog *watchdog, const struct watchdog_plan *plan);
 
 /*
- * Defines the process group that gets SIGKILL when redislock dies or the lease expires. The kernel
- * sends the signal itself when redislock dies, even if the watchdog process dies at the same
- * moment. Async-signal-safe: the child calls this for its own group before exec.
+ * Defines the process or group that gets SIGKILL when redislock dies or the lease expires. The
+ * kernel sends the signal itself when redislock dies, even if the watchdog process dies at the same
+ * moment. Async-signal-safe: the child calls this for itself before exec.
  */
-void watchdog_set_group(const struct watchdog *watchdog, pid_t group);
+void watchdog_set_command(const struct watchdog *watchdog, pid_t command, bool with_group);
 
 /*
  * Ends the watch without killing anything, but does not wait for the process. Call this when the
