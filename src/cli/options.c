@@ -42,6 +42,9 @@ const struct option options[OPTION_COUNT] = {
     [OPTION_KILL_AFTER] = {"kill-after", 'k', "DUR", KIND_DURATION, FIELD(kill_after_ms), .min = 1,
         .help = "send KILL if the command still runs DUR after the signal of --signal (default: a "
                 "quarter of the TTL, at most 10s)"},
+    [OPTION_FORWARD] = {"forward", 0, "group|command", KIND_CHOICE, FIELD(forward),
+        .default_value = "group", .since = RELEASE_0_4,
+        .help = "send signals to the command's process group, or only to the command"},
     [OPTION_FOREGROUND] = {"foreground", 0, NULL, KIND_FLAG, FIELD(foreground),
         .help = "leave the command in the caller's process group (default: if stdin is a "
                 "terminal)"},

@@ -39,6 +39,7 @@ enum option_id {
     OPTION_MAX_RUNTIME,
     OPTION_SIGNAL,
     OPTION_KILL_AFTER,
+    OPTION_FORWARD,
     OPTION_FOREGROUND,
     OPTION_WAIT_DESCENDANTS,
     OPTION_WAIT,
@@ -112,6 +113,7 @@ enum config_mode {
 
 /* The constants have the order of the words in the table. */
 enum config_print { PRINT_NOTHING, PRINT_FENCE };
+enum config_forward { FORWARD_GROUP, FORWARD_COMMAND };
 enum config_on_lost { ON_LOST_KILL, ON_LOST_WARN };
 enum config_on_error { ON_ERROR_FAIL, ON_ERROR_SKIP, ON_ERROR_RUN };
 
@@ -168,6 +170,7 @@ struct config {
     int64_t max_runtime_ms; /* 0: no limit */
     int stop_signal;
     int64_t kill_after_ms; /* -1: not given; then it depends on the TTL */
+    enum config_forward forward;
     bool foreground;
     bool wait_descendants;
 
@@ -226,7 +229,7 @@ enum option_kind {
 #define VALUE_OPTIONAL       8U  /* --name or --name=VALUE */
 #define COMMON               16U /* -h shows the option */
 
-enum release { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_COUNT };
+enum release { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_COUNT };
 
 struct option {
     const char *name;       /* without the dashes */

@@ -116,6 +116,12 @@ assert_column() {
     assert_column TERM 143
 }
 
+@test "with --forward command, TERM does not reach services" {
+    start_table --forward command
+    kill -TERM "$job"
+    assert_column only 143
+}
+
 @test "a killed command leaves only services and background processes" {
     start_table
     kill -KILL "$(pid_of command)"

@@ -68,6 +68,9 @@ static void test_abbreviations(void)
 {
     abbreviates("--tt", "ttl");
     abbreviates("--wait", "wait"); /* a full name, although wait-descendants starts with it */
+    abbreviates("--fore", "foreground");
+    abbreviates("--forc", "force");
+    abbreviates("--forw", "forward");
     abbreviates("--wait-d", "wait-descendants");
     abbreviates("--wait-", NULL); /* ambiguous: wait-replicas */
     abbreviates("--quiet", "quiet");
