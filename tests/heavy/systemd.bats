@@ -92,8 +92,9 @@ teardown() {
     if [[ -n $MANAGER ]]; then
         sd kill -s KILL nightly-report.service 2>/dev/null || true
         sd stop nightly-report.timer
+        [[ ! -e $UNITS/leader.service ]] || sd stop leader.service
     fi
-    rm -rf "${UNITS:?}"/nightly-report.service*
+    rm -rf "${UNITS:?}"/{nightly-report,leader}.service*
     common_teardown
 }
 
@@ -203,6 +204,56 @@ holder_pid() {
     assert_equal "$(cat "$HOME_DIR/terms")" TERM
     assert_between "$(rcli pttl lock:nightly-report)" 1 60000
     rcli del lock:nightly-report
+}
+
+@test "with --attempts, systemd restarts a failed job until no attempt is left" {
+    unit attempts.conf
+    sed -i 's/^RestartSec=.*/RestartSec=100ms/' "$UNITS/nightly-report.service.d/attempts.conf"
+    printf '%s\n' '#!/bin/sh' 'echo failed >>ran' 'exit 1' >"$HOME_DIR/report.sh"
+    sd daemon-reload
+    started
+    wait_until 30000 fails_without_delay
+    assert_equal "$(wc -l <"$HOME_DIR/ran")" 3
+    assert_equal "$(sd show -P ExecMainStatus nightly-report.service)" 75
+    assert_equal "$(sd show -P NRestarts nightly-report.service)" 3
+}
+
+# Ends the minute for which the lock stays held after a failure. Succeeds if the service has failed; for wait_until.
+fails_without_delay() {
+    [[ $(holder_field kind lock:nightly-report) != residue ]] || lock --unlock --force nightly-report
+    is ActiveState failed
+}
+
+# Starts leader.service with gunicorn, while the job `first` holds its lock.
+start_standby() {
+    need gunicorn
+    unit leader.service
+    printf '%s\n' '#!/bin/sh' "cd '$HOME_DIR'" \
+        'exec gunicorn --bind unix:web wsgiref.simple_server:demo_app 2>>log' >"$HOME_DIR/leader.sh"
+    chmod +x "$HOME_DIR/leader.sh"
+    hold first leader
+    sd daemon-reload
+    sd start --no-block leader.service
+    wait_until 20000 queue_length_is leader 1
+}
+
+@test "a reload does not end a standby, and reaches the leader" {
+    start_standby
+    sd reload leader.service
+    let_go first
+    wait_for_line "$HOME_DIR/log" 'Booting worker' 30000
+    sd reload leader.service
+    wait_for_line "$HOME_DIR/log" 'Handling signal: hup'
+    is NRestarts 0 leader.service
+}
+
+@test "a leader of the type notify is active when its service is ready" {
+    unit notify.conf
+    start_standby
+    is ActiveState activating leader.service
+    is TimeoutStartUSec infinity leader.service
+    let_go first
+    wait_until 30000 is ActiveState active leader.service
 }
 
 @test "the timer starts the service at two o'clock" {
