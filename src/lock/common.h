@@ -54,7 +54,7 @@ enum lock_result {
     LOCK_HEAD_START,       /* only inside lock/: the key is missing, but its holder may return */
     LOCK_DELETED,          /* our key is missing */
     LOCK_NEVER_HELD,       /* this server of a quorum has not granted us the lock */
-    LOCK_SUCCESS_REJECTED, /* by a quorum, because another run may have held the lock */
+    LOCK_SUCCESS_REJECTED, /* because another run may have held the lock */
     LOCK_TAKEN,            /* another holder has the lock: see `blocker` */
     LOCK_UNAVAILABLE,      /* no working server at the moment: see `failure` and `why` */
     LOCK_FAILED /* trying again does not help, or FAILURE_INTERRUPTED: see `failure`, `why` */
@@ -141,6 +141,7 @@ struct lock_run_record {
     int64_t duration_ms; /* -1: from the acquisition until now */
     int status;          /* -1: unknown */
     bool only_if_held;   /* do not record the run if the lock was lost */
+    bool cannot_start;   /* the command could not be started, which `status` explains */
     bool succeeded;      /* with --once: the job is done */
 };
 

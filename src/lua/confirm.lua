@@ -22,6 +22,7 @@ local run = {
 -- include history
 -- include once
 -- include attempts
+-- include crashes
 -- include begin
 
 local us = parse_value(run.value)

@@ -13,7 +13,16 @@ local request_id = ARGV[1] .. ':' .. #ARGV .. ':' .. #done_host .. ':' -- a repe
 -- include holders
 -- include recovery
 -- include queue
+-- include history
 -- include once
+
+-- Its line in the history keeps a removed holder from counting as a crash. Its report replaces the line.
+local function note_removal(holder)
+  if get_field(FIELD.current_run) == holder.text and holder.token then
+    force_fields(FIELD.history, add_line(get_field(FIELD.history), format_line(holder, nil, 'unlocked')))
+  end
+  clear_once_holder(holder.token or '')
+end
 
 -- Returns the number of holders that were still there.
 local function remove_holders()
@@ -21,7 +30,7 @@ local function remove_holders()
   for i = FIRST_HOLDER, #ARGV do
     if not is_pause(ARGV[i]) and remove_holder(ARGV[i]) then
       removed = removed + 1
-      clear_once_holder(parse_value(ARGV[i]).token or '')
+      note_removal(parse_value(ARGV[i]))
     end
   end
   return removed

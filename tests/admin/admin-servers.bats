@@ -1,8 +1,9 @@
 #!/usr/bin/env bats
-# History and pause with a quorum, Sentinel, Cluster, and the ACL of version 0.1.0.
+# History, pause and --reset with a quorum, Sentinel, Cluster, and the ACL of version 0.1.0.
 
 load ../lib/common
 load ../lib/locks
+load ../lib/queue
 load ../lib/servers
 load ../lib/record
 
@@ -28,30 +29,66 @@ assert_history_and_pause() {
     assert_status 0
 }
 
-@test "history and pause work with the ACL of 0.1.0" {
+# Takes the name `report` on $URL through refusals, failures, --unlock and --reset.
+assert_incidents() {
+    local once=(--once 6h --attempts 1 report)
+    lock --pause 1h report
+    run -75 lock "${once[@]}" true
+    lock --resume report
+    run -0 lock --status report
+    assert_field 'last request' '.*: the job was paused'
+    run -127 lock "${once[@]}" "$ROOM/missing"
+    hold one "${once[@]}"
+    run -75 lock --reset report
+    let_go one
+    assert_one_line 'the job may run again'
+    run -75 lock "${once[@]}" true
+    run -75 lock --status report
+    assert_field 'last request' '.*: the job had no attempt left'
+    assert_field attempts '1 used since .*'
+    lock --unlock --force report
+    hold one report
+    crash "$one"
+    lock --unlock --force report
+    for _ in after-attempts after-success; do
+        lock --reset report
+        assert_equal "$(lock "${once[@]}" echo first && lock "${once[@]}" echo second)" first
+    done
+    run -0 lock --status report
+    assert_table '0,0,unlocked,0 (not counted),127'
+    assert_field runs '3 ended, 1 skipped, 0 lost the lock'
+    refute_line_in "$output" 'no report'
+}
+
+assert_all_modes() {
+    assert_history_and_pause
+    assert_incidents
+}
+
+@test "history, pause and --reset work with the ACL of 0.1.0" {
     redis_start
     assert_equal "$(rcli acl setuser cron on '>sesame' '~lock:*' '&lock:*' \
         +{eval,evalsha,get,set,del,exists,type,pexpire,pttl,hget,hmget,hset,hincrby,time,select,zadd,zrem,zrange} \
         +{zcard,zrank,zscore,zrangebyscore,zremrangebyscore,hgetall,scan,'cluster|slots',multi,exec,subscribe} \
         +{unsubscribe,publish,pubsub,asking,wait})" OK
     (umask 077 && echo sesame >"$ROOM/password")
-    REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=$ROOM/password assert_history_and_pause
+    REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=$ROOM/password assert_all_modes
 }
 
-@test "history and pause work with Sentinel" {
+@test "history, pause and --reset work with Sentinel" {
     redis_start main --tcp
     DOWN_AFTER=30000 sentinel_start watch "$(redis_port main)" 1
-    URL=redis+sentinel://127.0.0.1:$(redis_port watch)/mymaster assert_history_and_pause
+    URL=redis+sentinel://127.0.0.1:$(redis_port watch)/mymaster assert_all_modes
 }
 
-@test "history and pause work with a cluster" {
+@test "history, pause and --reset work with a cluster" {
     NODE_TIMEOUT=10000 cluster_start 0
-    URL=redis+cluster://127.0.0.1:$(redis_port "$(another_master "$(owner_of lock:job)")") assert_history_and_pause
+    URL=redis+cluster://127.0.0.1:$(redis_port "$(another_master "$(owner_of lock:job)")") assert_all_modes
 }
 
-@test "history and pause work with a quorum" {
+@test "history, pause and --reset work with a quorum" {
     servers_start 3
-    URL=$URLS assert_history_and_pause
+    URL=$URLS assert_all_modes
 }
 
 @test "--status combines the records of a quorum in which no server has all runs" {

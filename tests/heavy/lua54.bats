@@ -121,6 +121,7 @@ limit_and_pause() {
     exits 1 --once 90d --attempts 1 "$1" -- false
     exits 0 --unlock --force "$1"
     exits 75 --once 90d --attempts 1 -w 1m "$1" -- true
+    exits 0 --reset "$1"
     hold holder "$1"
     exits 0 --pause 1h "$1"
     let_go_quiet holder

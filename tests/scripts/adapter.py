@@ -86,9 +86,15 @@ def renew(run: Run) -> Request:
     return Request("renew-shared", [run, TTL], keys=("holders",))
 
 
-def restore(run: Run, *, fence: int = 0, once: int = 0, attempt: int = 1, first_age: int = 0) -> Request:
+def reset(success: int | str, attempts: str) -> Request:
+    return Request("reset", [CLIENT_NOW, success, attempts], "are_empty")
+
+
+def restore(run: Run, *, fence: int = 0, once: int = 0, attempt: int = 1, first_age: int = 0,
+            late: bool = False) -> Request:
     slots = run.mode if run.slot else 1
-    return Request("restore", [CLIENT_NOW, run, TTL, fence or run.fence, once, attempt, first_age, slots])
+    return Request("restore", [CLIENT_NOW, run, TTL, fence or run.fence, once, attempt, first_age, slots,
+                               "late" if late else ""])
 
 
 def resume(seen: Run | str) -> Request:
@@ -107,6 +113,7 @@ def unlock(*values: Run | str, done_by: str = "") -> Request:
 # A row compares the items that these functions return.
 
 OK, GONE, CANCELLED = dict(word="OK"), dict(word="GONE"), dict(word="CANCELLED")
+REJECTED = dict(word="REJECTED")
 
 
 def ok(value: Run | None = None, **items: Any) -> Reply:

@@ -129,8 +129,20 @@ def noted(result: str, time: int = NOW) -> Data:
     return written(**requested(US, time, result))
 
 
+def refused(reason: str) -> Data:
+    return written(request_refusal=f"{US.token}:{reason}")
+
+
+def crash_counted(run: Run, once: bool = False) -> Data:
+    return data(no_reports=1, no_report_runs=lines(run.line())) | (data(unreported=1, unreported_run=run) if once else {})
+
+
+def marked_unlocked(run: Run) -> Data:
+    return data(history=history(run.line() + ":unlocked"))
+
+
 def no_report(run: Run) -> Data:
-    return data(history=history(run.line()), last_no_report=run.line(), no_reports=1)
+    return data(history=history(run.line()), last_no_report=run.line()) | crash_counted(run)
 
 
 def reported(run: Run, duration: int, status: int = 0) -> Data:

@@ -1,14 +1,5 @@
 -- Records the beginning of a run, and takes it back if the command is not started.
 
--- Stores that the run of `earlier`, if there is one, has lost the lock to `holder` without a report.
-local function note_crash(earlier, holder)
-  if earlier.token and earlier.fence ~= holder.fence and not find_line(earlier) then
-    local line = format_line(earlier)
-    force_fields(FIELD.history, add_line(get_field(FIELD.history), line), FIELD.last_crash_line, line,
-                 FIELD.crashes_total, digits(crashes_before(earlier) + 1))
-  end
-end
-
 -- Without --once, `window` is 0.
 local function begin_run(holder, age, window)
   note_crash(current_run(), holder)
@@ -19,8 +10,7 @@ local function begin_run(holder, age, window)
   local earlier = parse_value(get_field(FIELD.once_holder))
   if earlier.text ~= '' and earlier.fence ~= holder.fence then
     note_crash(earlier, holder) -- it need not be the current run
-    count(FIELD.once_crashes_total)
-    force_fields(FIELD.once_crashed_holder, earlier.text)
+    count_once_crash(earlier)
   end
   note_request(holder, age, window, 'started')
   force_fields(FIELD.current_run, holder.text, FIELD.once_holder, holder.text)
@@ -30,6 +20,9 @@ end
 local function undo_run(token)
   local current = current_run()
   if current.token == token then
+    if read_lock() ~= current.text then
+      count_late_holder(current)
+    end
     force_fields(FIELD.current_run, format_ended({fence = current.fence}))
   end
   if clear_once_holder(token) then

@@ -1,5 +1,5 @@
 -- Parses and writes the history, a list of lines "FENCE:START:DURATION:STATUS:HOST:PROGRAM". DURATION and STATUS are
--- empty for a run that has not reported its end.
+-- empty for a run that has not reported its end. ":MARK" may follow; redislock-protocol(7) lists the marks.
 --
 -- A list always has 20 lines, of which the first is the oldest, or empty. So adding one does not require counting them.
 
@@ -17,13 +17,13 @@ local function parse_line(list, at)
 end
 
 -- `report` has the start, the duration and the status of the holder's run. It is nil for a crash.
-local function format_line(holder, report)
+local function format_line(holder, report, mark)
   local result = report and digits(report.duration) .. ':' .. digits(report.status) or ':'
   return digits(holder.fence) .. ':' .. digits((report or holder).start) .. ':' .. result .. ':' ..
-         holder.host .. ':' .. holder.program
+         holder.host .. ':' .. holder.program .. (mark and ':' .. mark or '')
 end
 
--- Returns the position of a holder's line in the history, or nil.
-local function find_line(holder)
-  return (string.find('\n' .. get_field(FIELD.history), '\n' .. digits(holder.fence) .. ':', 1, true))
+-- Returns the position of a holder's line in the list `field`, or else in the history; or nil.
+local function find_line(holder, field)
+  return (string.find('\n' .. get_field(field or FIELD.history), '\n' .. digits(holder.fence) .. ':', 1, true))
 end

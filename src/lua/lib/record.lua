@@ -1,6 +1,6 @@
 -- Reads and writes the record of a lock (KEYS[2]). Only this file contains the stored names of its fields.
 --
--- A crash is a run that has never reported its end. A job of --once is done after a success.
+-- A crash is a run that has not reported its end before its key disappeared. A job of --once is done after a success.
 
 local FIELD = {
   -- The lock
@@ -30,6 +30,7 @@ local FIELD = {
   history = 'history',
   last_failure_line = 'last_failure',
   last_crash_line = 'last_no_report',
+  crash_lines = 'no_report_runs', -- a list, with which --status compares the servers of a quorum
 
   -- The run that has done the job of --once
   done_request_time = 'once_request',
@@ -45,6 +46,7 @@ local FIELD = {
   once_crashed_holder = 'unreported_run',
   last_request = 'request', -- a value whose START is the time of the request
   last_request_result = 'request_result', -- "started", "held", "done" or "not started"
+  last_refusal = 'request_refusal', -- see once.lua
   requests_by_host = 'hosts', -- see once.lua
   attempts = 'attempts', -- see attempts.lua
 

@@ -3,7 +3,7 @@
 from adapter import acquire, done, exhausted, held, ok
 from stored import (ANN, DAY, EMPTY, HOUR, LATER, MINUTE, NOW, NO_LOCK, NO_WAITERS, OTHER, PAST, PROBE, SECOND, SKIPPED,
                     TICKET, TTL, US, acquired, begun, data, go, granted_to, held_by, lines, lock, no_report, noted,
-                    queued, requested, running_once, success, waiting, written)
+                    queued, refused, requested, running_once, success, waiting, written)
 from table import row
 
 STARTED = acquired(US.now) | noted("started") | data(running=US.now, attempts=f"1:{NOW}")
@@ -142,7 +142,7 @@ for used in 1, 12:
     row(f"no run starts after the last attempt ({used} used)",
         given=PAST | data(attempts=f"{used}:{FIRST}"),
         send=acquire(US, once=HOUR, attempts=1), reply=exhausted(used),
-        then=noted("not started"))
+        then=refused("exhausted") | noted("not started"))
 
 row("the next scheduled time has new attempts, and keeps the last count",
     given=PAST | data(attempts=f"1:{NOW - HOUR} 2:{NOW - DAY}"),
@@ -157,12 +157,12 @@ row("the lock is held while the last attempt runs",
 row("a waiter leaves when the last attempt has failed",
     given=PAST | lock(OTHER.residue) | data(attempts=f"1:{FIRST}") | queued(US),
     send=acquire(US, "wait", once=HOUR, attempts=1, number=TICKET), reply=exhausted(1),
-    then=noted("not started") | NO_WAITERS, messages=[PROBE])
+    then=refused("exhausted") | noted("not started") | NO_WAITERS, messages=[PROBE])
 
 row("a grant is given back if no attempt is left",
     given=PAST | lock(US.granted) | data(attempts=f"1:{FIRST}") | waiting(ANN),
     send=acquire(US, once=HOUR, attempts=1), reply=exhausted(1),
-    then=noted("not started") | NO_LOCK, messages=[go(ANN)])
+    then=refused("exhausted") | noted("not started") | NO_LOCK, messages=[go(ANN)])
 
 row("a repeated request does not use a second attempt",
     given=running_once(US),
@@ -173,7 +173,7 @@ row("a repeated request does not use a second attempt",
 row("a request that was delayed by more than a tenth of DUR does not get around the limit",
     given=running_once(US) | data(attempts=f"1:{US.start} 1:{US.start - HOUR}"),
     send=acquire(US, once=HOUR, attempts=1, age=10 * SECOND + HOUR // 10 + 1), reply=exhausted(1),
-    then=NO_LOCK | written(current=US.undone, running="", request_result="not started")
+    then=refused("exhausted") | NO_LOCK | written(current=US.undone, running="", request_result="not started")
     | data(attempts=f"1:{US.start - HOUR}"))
 
 row("without a limit, a delayed request keeps its lock",
@@ -199,4 +199,4 @@ row("a waiter that was requested long before the first attempt claims the second
 row("a new run does not wait after the last attempt has crashed",
     given=begun(OTHER) | data(running=OTHER, attempts=f"1:{FIRST}") | waiting(ANN),
     send=acquire(US, once=HOUR, attempts=1), reply=exhausted(1),
-    then=noted("not started"), messages=[go(ANN)])
+    then=refused("exhausted") | noted("not started"), messages=[go(ANN)])

@@ -2,8 +2,8 @@
 
 from adapter import GONE, OK, acquire, confirm, error, exhausted, held, ok, restore
 from stored import (ANN, HOUR, LATER, LEFT, MINUTE, NOW, NO_LOCK, OTHER, PAST, PAST_0_2, PAUSED, TTL, US, YESTERDAY,
-                    acquired, begun, data, held_by, holders, lock, no_report, noted, requested, running_once, waiting,
-                    written)
+                    acquired, begun, data, held_by, holders, lock, no_report, noted, refused, requested, running_once,
+                    waiting, written)
 from table import row
 
 VOTED = lock(US.now, TTL) | written(slots=1)
@@ -44,7 +44,7 @@ row("a repeated vote reports the same attempt",
 row("a repeated vote is taken back if no attempt is left",
     given=PAST | lock(US) | data(attempts=f"1:{NOW - MINUTE}"),
     send=acquire(US, "vote", once=HOUR, attempts=1), reply=exhausted(1),
-    then=NO_LOCK | noted("not started"))
+    then=refused("exhausted") | NO_LOCK | noted("not started"))
 
 row("the vote of another run has no mark",
     given=PAST | lock(OTHER),

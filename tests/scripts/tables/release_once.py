@@ -1,9 +1,9 @@
 """RELEASE with --once: which reports mark the job as done."""
 
-from adapter import GONE, OK, release
+from adapter import GONE, OK, REJECTED, release
 from stored import (ANN, BOB, CLAIM_TIME, DAY, EVE, HOUR, LATER, MINUTE, NOW, NO_LOCK, OTHER, PAST, SECOND, TTL, US,
-                    YESTERDAY, data, go, granted_to, lock, reported, running_once, started, success, waiting, watch,
-                    written)
+                    YESTERDAY, data, go, granted_to, history, lock, reported, running_once, started, success, waiting,
+                    watch, written)
 from table import row
 
 DURATION = NOW - US.start
@@ -91,8 +91,9 @@ row("a success counts if a failover has brought back an earlier holder",
 
 row("a success does not count after a later holder",
     given=running_once(LATER) | NO_LOCK,
-    send=release(US, "succeeded", once=HOUR, again=True, attempt=2), reply=GONE,
-    then=ended_well() | data(current=LATER, running=LATER, failures=1, losses=1))
+    send=release(US, "succeeded", once=HOUR, again=True, attempt=2), reply=REJECTED,
+    then=ended_well() | data(current=LATER, running=LATER, failures=1, losses=1)
+    | data(history=history(US.line(DURATION, 0) + ":uncounted")))
 
 row("a report restores the number of attempts",
     given=PAST,

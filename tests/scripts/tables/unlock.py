@@ -2,7 +2,8 @@
 
 from adapter import ok, unlock
 from stored import (ANN, BOB, CLAIM_TIME, CLIENT_NOW, DAY, HOUR, LATER, LEFT, NOW, NO_LOCK, OTHER, PAST, PAUSE, PAUSED,
-                    data, go, granted_to, held_by, holders, lock, running_once, waiting, watch, written)
+                    data, go, granted_to, held_by, holders, lock, marked_unlocked, running_once, waiting, watch,
+                    written)
 from table import row
 
 
@@ -14,7 +15,7 @@ def unlocked(seen, removed, done_by=""):
 row("the holder is removed, and a larger fencing token keeps it from restoring its key",
     given=running_once(OTHER),
     send=unlock(OTHER), reply=ok(removed=1),
-    then=NO_LOCK | unlocked(seen=1, removed=1) | data(fence=NOW, running=""))
+    then=marked_unlocked(OTHER) | NO_LOCK | unlocked(seen=1, removed=1) | data(fence=NOW, running=""))
 
 row("the key of another program is removed",
     given=lock("4711") | data(fence=NOW + DAY),
@@ -34,7 +35,7 @@ row("shared holders are removed, but not a pause",
 row("the first waiter gets the lock",
     given=held_by(OTHER) | waiting(ANN, BOB),
     send=unlock(OTHER), reply=ok(removed=1),
-    then=unlocked(seen=1, removed=1) | granted_to(ANN.but(fence=NOW + 1)) | waiting(BOB),
+    then=marked_unlocked(OTHER) | unlocked(seen=1, removed=1) | granted_to(ANN.but(fence=NOW + 1)) | waiting(BOB),
     messages=[watch(BOB, CLAIM_TIME), go(ANN)])
 
 row("marking the job as done wakes all waiters",
@@ -51,4 +52,4 @@ row("a repeated request gets the first reply",
 row("a repeated request removes a holder that has returned",
     given=held_by(OTHER) | unlocked(seen=1, removed=0),
     send=unlock(OTHER), reply=ok(removed=1),
-    then=NO_LOCK | unlocked(seen=1, removed=1) | data(fence=NOW))
+    then=marked_unlocked(OTHER) | NO_LOCK | unlocked(seen=1, removed=1) | data(fence=NOW))

@@ -1,0 +1,115 @@
+#!/usr/bin/env bats
+# The answers at the start of docs/troubleshooting.md, with their commands as they are printed.
+
+load ../lib/common
+load ../lib/one_server
+load ../lib/locks
+load ../lib/queue
+load ../lib/page
+load ../lib/servers
+
+setup() {
+    one_server_setup
+    home_make
+    at_home
+}
+
+# answer TITLE: writes the section "The job TITLE" to ./text, and its commands to ./commands.
+answer() {
+    sed -n "/^## The job $1\$/,/^## /p" "$ROOT/docs/troubleshooting.md" >text
+    sed -n '/^```sh$/,/^```$/ { /^```/!p }' text >commands
+    here commands
+    [[ -s commands ]]
+}
+
+# assert_explained WORDS: the commands print these words, and the text explains them.
+assert_explained() {
+    run sh commands
+    [[ $output == *"$1"* ]] || differs output "$1" "$output"
+    grep -qF "\`$1\`" text
+}
+
+@test "the job did not run: --status names each reason" {
+    local line=(redislock --once 6h --attempts 1 nightly-report --)
+    answer 'did not run'
+    redislock --pause 1h nightly-report
+    run -75 "${line[@]}" true
+    redislock --resume nightly-report
+    assert_explained 'the job was paused'
+    redislock --acquire nightly-report
+    run -75 "${line[@]}" true
+    redislock --unlock --force nightly-report
+    assert_explained 'the lock was held'
+    run -1 "${line[@]}" false
+    run -75 "${line[@]}" true
+    assert_explained 'the job had no attempt left'
+    redislock --unlock --force --done nightly-report
+    "${line[@]}" true
+    assert_explained 'the job was already done'
+    assert_field skipped '2 gave up because the lock was not free'
+}
+
+@test "the job ran twice: --status shows why the first run did not count" {
+    answer 'ran twice'
+    hold one --once 1s nightly-report
+    let_go one
+    redislock --once 6h -w 1m nightly-report -- true
+    assert_explained '0 (not counted)'
+}
+
+@test "the job hangs: TERM to the shown process ends it, and a waiter takes over" {
+    answer hangs
+    hold one nightly-report
+    queue_up two nightly-report
+    sed -i "s/4711/$(redislock --status nightly-report | sed -nE '1s/.*pid ([0-9]+).*/\1/p')/" commands
+    sh -e commands
+    reap_all one two
+    assert_no_process "$(held_pid one)"
+    assert_served two
+}
+
+@test "the job must run again now: it runs once more" {
+    answer 'must run again now'
+    printf '%s\n' '#!/bin/sh' 'echo run >>runs' >report.sh
+    chmod +x report.sh
+    redislock --once 6h nightly-report -- ./report.sh
+    sh -e commands
+    redislock --once 6h nightly-report -- ./report.sh
+    assert_equal "$(wc -l <runs)" 2
+}
+
+@test "the job must stop everywhere: it ends, no waiter starts, and --done cancels them" {
+    answer 'must stop everywhere'
+    hold one --once 6h -t "$(lease 3000)" nightly-report
+    queue_up two --once 6h nightly-report
+    sh -e commands
+    reap one
+    assert_status 79
+    is_queued "$two" nightly-report
+    sed 's/--unlock/& --done/' commands | sh -e
+    reap_quiet two
+    assert_served
+}
+
+@test "during an outage, a waiter has no child process, and a run that reports its end has only its watchdog" {
+    redis_start doomed
+    URL=unix://$(redis_sock doomed)
+    spawn one lock --once 6h -w 4h --status-fd 1 job -- redis-cli -s "$(redis_sock doomed)" shutdown nosave
+    wait_for_line "$ROOM/one.out" '"exited"'
+    spawn two lock -v --once 6h -w 4h job -- true
+    wait_for_line "$ROOM/two.err" .
+    assert_equal "$(cat "/proc/$one"/task/*/children | wc -w) $(cat "/proc/$two"/task/*/children | wc -w)" '1 0'
+    crash "$one" "$two"
+}
+
+@test "the loop in redislock-admin(8) waits for a running job, but not for the pause or a minimum hold time" {
+    servers_start 3
+    for URL in "unix://$(redis_sock main)" "$URLS"; do
+        hold one --min-hold 1h nightly-report
+        PAGE=redislock-admin.8 example wait-until-idle | sed 's/sleep 1/echo waiting; sleep 0.1/' >commands
+        REDISLOCK_URL=$URL spawn loop sh commands
+        wait_for_line "$ROOM/loop.out" '^waiting$'
+        let_go one
+        reap_quiet loop
+    done
+}
