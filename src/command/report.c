@@ -404,9 +404,21 @@ static void report_unavailable(void *context, const char *why)
     }
 }
 
+static void report_lost_pause(void *context, int64_t left_ms)
+{
+    char storage[64];
+    struct text until = TEXT_OVER(storage);
+    report_add_time(&until, clock_wall_ms() + left_ms, true);
+    waiting_end(context);
+    log_warning("Redis has lost the pause that was to last until %s, so the job can start earlier; "
+                "repeat --pause if it is still needed",
+                until.at);
+}
+
 struct lock_progress waiting_begin(struct waiting *waiting, const struct config *config)
 {
     bool on_terminal = config->log_format == LOG_FORMAT_TEXT && is_on_terminal(config);
     *waiting = (struct waiting){.on_terminal = on_terminal, .warn_at_ms = CLOCK_NEVER};
-    return (struct lock_progress){report_refused, report_unavailable, waiting, on_terminal};
+    return (struct lock_progress){report_refused, report_unavailable, report_lost_pause, waiting,
+                                  on_terminal};
 }

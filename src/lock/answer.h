@@ -4,6 +4,9 @@
 
 #include "lock/common.h"
 
+/* Returns true if ACQUIRE has only reported that the pause was lost, and must be repeated. */
+bool answer_is_lost_pause(const struct reply *reply);
+
 /* Reads the reply to ACQUIRE. After LOCK_OK, its second item is a string: the value. */
 enum lock_result answer_read_acquire(struct lock *lock, const struct reply *reply);
 

@@ -12,6 +12,7 @@
 #include "lock/holder.h"
 #include "lock/missing_holder.h"
 #include "lock/lease.h"
+#include "lock/seen_pause.h"
 #include "lock/state.h"
 #include "redis/server.h"
 
@@ -118,6 +119,7 @@ struct lock {
     const char *polling;    /* why a waiter polls; NULL: the server wakes it */
     int64_t queue_number;   /* 0: none yet */
     struct missing_holder missing;
+    struct seen_pause seen_pause;
 };
 
 /* Informs the caller during a long call. */
@@ -132,6 +134,8 @@ struct lock_progress {
      * NULL.
      */
     void (*unavailable)(void *context, const char *why);
+    /* Called if a loss of data has ended a pause `left_ms` too early. May be NULL. */
+    void (*pause_lost)(void *context, int64_t left_ms);
     void *context;
     bool watched; /* the reports are shown on a terminal, so ask the server every other second */
 };

@@ -190,3 +190,25 @@ const struct voter *votes_find_refusal(const struct voters *voters)
         return held;
     return exhausted != NULL ? exhausted : held;
 }
+
+bool votes_lack_pause(const struct voters *voters)
+{
+    int count = 0;
+    for (int i = 0; i < voters->count; i++) {
+        const struct voter *voter = &voters->all[i];
+        count += lock_is_answered(voter->result) && voter->lock->seen_pause.until_ms == 0;
+    }
+    return count >= votes_needed(voters);
+}
+
+int64_t votes_lost_pause_until(const struct voters *voters)
+{
+    int64_t until_ms = 0;
+    for (int i = 0; i < voters->count; i++) {
+        const struct seen_pause *pause = &voters->all[i].lock->seen_pause;
+        if (pause->has_ended)
+            return 0;
+        until_ms = clock_max(until_ms, pause->lost_until_ms);
+    }
+    return until_ms;
+}

@@ -68,4 +68,10 @@ const struct voter *votes_find_held(const struct voters *voters);
  */
 const struct voter *votes_find_refusal(const struct voters *voters);
 
+/* Returns true if a majority has answered without a pause. */
+bool votes_lack_pause(const struct voters *voters);
+
+/* Returns the planned end of a pause that a server has lost, or 0 if it has ended on another one. */
+int64_t votes_lost_pause_until(const struct voters *voters);
+
 #endif

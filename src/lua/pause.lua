@@ -2,7 +2,7 @@
 --
 -- KEYS  see lib/base.lua
 -- Reply {"OK", the time that the replaced pause had left, or 0}
-local request_id = string.sub(ARGV[2], 1, 16) .. ' ' -- random, and the same if the request is repeated
+local token = ARGV[2] -- random, and the same if the request is repeated
 local duration = tonumber(ARGV[3])
 local administrator = ARGV[4] -- the TAIL of the value
 
@@ -11,12 +11,11 @@ local administrator = ARGV[4] -- the TAIL of the value
 -- include record
 -- include holders
 -- include queue
-
-local REQUESTS_KEPT = 8
+-- include pauses
 
 -- A copy of this request that arrives late must not undo a later --pause or --resume.
 local function ignore_if_repeated()
-  return string.find(get_field(FIELD.pause_ids), request_id, 1, true) and {'OK', 0}
+  return has_pause_id(get_field(FIELD.pause_ids), make_pause_id(token)) and {'OK', 0}
 end
 
 local function pause()
@@ -28,8 +27,7 @@ local function pause()
     redis.call('ZREM', KEYS[4], earlier)
     wake_first() -- the new pause may end sooner
   end
-  local earlier_ids = string.sub(get_field(FIELD.pause_ids), 1, (REQUESTS_KEPT - 1) * #request_id)
-  set_fields(FIELD.pause_ids, request_id .. earlier_ids)
+  add_pause_id(make_pause_id(token))
   keep_record(duration) -- --list finds the pause by this key
   return {'OK', rest}
 end

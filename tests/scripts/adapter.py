@@ -9,7 +9,7 @@ Reply = dict[str, Any]
 
 # The names of the items after the first word. Those after OK depend on the script.
 ITEMS = {
-    "HELD": "value left time holders ahead number failed_status mark pause pause_left",
+    "HELD": "value left time holders ahead number failed_status mark pause pause_left pause_ids",
     "DONE": "host ago duration other_once other_program",
     "EXHAUSTED": "attempts",
     "SLOTS": "slots",
@@ -49,10 +49,11 @@ def read_status(items: list[Any]) -> Reply:
 # `once` is the DUR of --once, `age` the time since the run was requested, and `first_age` that of its first attempt.
 
 def acquire(run: Run, purpose: str = "try", *, once: int = 0, age: int = 0, attempts: int = 0, head_start: int = 0,
-            seen: Run | None = None, mark: int | str = "", number: int = 0, yields_to: str = "") -> Request:
+            seen: Run | None = None, mark: int | str = "", number: int = 0, yields_to: str = "",
+            pause_ids: str = "") -> Request:
     """`seen` is the last holder that the run has seen. Without its `mark`, its lease is over."""
     return Request("acquire", [CLIENT_NOW, run.entry, run.ttl, purpose, once, age, attempts, head_start,
-                               seen.fence if seen else 0, mark, number, ALIVE_TIME, yields_to],
+                               seen.fence if seen else 0, mark, number, ALIVE_TIME, yields_to, pause_ids],
                    "value attempt first_age")
 
 
@@ -113,6 +114,7 @@ def unlock(*values: Run | str, done_by: str = "") -> Request:
 # A row compares the items that these functions return.
 
 OK, GONE, CANCELLED = dict(word="OK"), dict(word="GONE"), dict(word="CANCELLED")
+PAUSE_LOST = dict(word="PAUSE_LOST")
 REJECTED = dict(word="REJECTED")
 
 

@@ -124,11 +124,24 @@ static void test_losses(void)
     CHECK_INT(loss("++--"), 2, "the lock is lost with half of the servers");
 }
 
+static void test_pauses(void)
+{
+    votes("+r?");
+    locks[0].seen_pause.lost_until_ms = locks[1].seen_pause.until_ms = 5000;
+    CHECK(!votes_lack_pause(&voters), "a silent server may still have the pause");
+    voters.all[2].result = LOCK_OK;
+    CHECK(votes_lack_pause(&voters), "a pause on a minority is over");
+    CHECK_INT(votes_lost_pause_until(&voters), 5000, "the loss on one server can be the cause");
+    locks[2].seen_pause.has_ended = true;
+    CHECK_INT(votes_lost_pause_until(&voters), 0, "but not if --resume has reached another one");
+}
+
 int main(void)
 {
     test_majority();
     test_granted_values();
     test_refusals();
     test_losses();
+    test_pauses();
     return check_done();
 }
