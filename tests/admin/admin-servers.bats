@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # History, pause and --reset with a quorum, Sentinel, Cluster, and the ACL of version 0.1.0.
+#
+# tsan: each server is read by a thread of its own.
+# bats file_tags=tsan
 
 load ../lib/common
 load ../lib/locks

@@ -69,7 +69,7 @@ CUT_STEP=${CUT_STEP:-13}
 # simstudioai/sim#6864
 @test "if redislock gives up an acquisition with an unknown result, it cancels it on the server" {
     proxy_do next drop s2c
-    URL=$PROXY_URL run --separate-stderr lock --connect-timeout 1 job -- touch "$ROOM/ran"
+    URL=$PROXY_URL run --separate-stderr lock --connect-timeout 0.3 job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "^redislock: job: $PROXY_URL: no answer in time; no working Redis"
     [[ ! -e $ROOM/ran ]]

@@ -5,7 +5,7 @@ load ../lib/common
 
 setup() {
     common_setup
-    cd "$ROOM"
+    cd "$ROOM" || return
     # `fails ID NUMBER` logs each attempt, and fails in the first NUMBER of them.
     echo 'fails() { echo "$1" >>attempts; (($(grep -cx "$1" attempts) > $2)); }' >suite.bats
 }
