@@ -244,8 +244,8 @@ void report_done(const struct config *config, const struct lock_success *success
     if (seems_another_job(config, success)) {
         text_addf(&text, "; but that was '%s' with --once ", success->other_program);
         text_add_duration(&text, success->other_once_ms);
-        log_warning("skipping this run: %s; if it is the same job, use the same line everywhere; "
-                    "otherwise, give each job a name of its own",
+        log_warning("skipping this run: %s; give each job a name of its own, or use equal "
+                    "lines everywhere if it is the same job",
                     text.at);
     } else if (is_on_terminal(config)) {
         log_notice("%s", text.at);

@@ -34,6 +34,8 @@ other_fields() {
     assert_field 'similar names' report
     assert_line_output '^reprot: nothing to reset'
     assert_no_key "$(state_key reprot)"
+    run -0 lock --res report
+    assert_output 'report: not paused'
     run -64 lock --reset
     run -64 lock --reset one two
 }

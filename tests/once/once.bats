@@ -394,7 +394,7 @@ STEPS
     run lock --list
     assert_line_output '^job .*; succeeded [0-9.]+m?s ago; 1 failed; 1 did not report; requested [0-9.]+m?s ago: the job was already done$'
     run lock --json --status job
-    assert_line_output "\"once\":\{\"success\":\{\"host\":\"$host\",\"end\":\"[^\"]+\",\"duration_ms\":[0-9]+\},\"failures\":1,\"unreported\":1,\"request\":\{\"host\":\"$host\",\"time\":\"[^\"]+\",\"result\":\"done\",\"refusal\":null\},\"attempts\":1\}"
+    assert_line_output "\"once\":\{\"success\":\{\"host\":\"$host\",\"end\":\"[^\"]+\",\"duration_ms\":[0-9]+\},\"failures\":1,\"unreported\":1,\"attempts\":1,\"request\":\{\"host\":\"$host\",\"time\":\"[^\"]+\",\"result\":\"done\",\"refusal\":null\}\}"
 }
 
 @test "--status reports that the last run failed, and when the next one can start" {

@@ -73,7 +73,7 @@ hours_pass() {
     run -0 from web-2 --once 1h
     assert_no_output
     run -0 --separate-stderr lock --once 1h job -- true
-    assert_one_line "that was 'nice' .*use the same line everywhere; otherwise, give each job a name of its own"
+    assert_one_line "that was 'nice' .*a name of its own, or use equal lines everywhere"
     run -0 --separate-stderr from web-2 --once 2h
     assert_one_line 'with --once 1h00m'
 }

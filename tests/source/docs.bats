@@ -66,7 +66,7 @@ try() {
     case " $* " in
     *' -c '* | *' --command'*) tail=(docs) ;;
     *' --attach'* | *' --acquire '* | *' --status '* | *' --unlock '*) tail=(docs) ;;
-    *' --pause'* | *' --resume '*) tail=(docs) ;;
+    *' --pause'* | *' --resume '* | *' --reset '*) tail=(docs) ;;
     *' --attempts'*) tail=(--once 1h docs -- true) ;;
     *' --extend '* | *' --release '* | *' --check '*) tail=(docs "$TOKEN") ;;
     *' --list '* | *' --doctor '*) tail=() ;;

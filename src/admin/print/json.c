@@ -179,6 +179,7 @@ static void json_once(const struct once_record *once)
     }
     json_number("failures", once->failures);
     json_number("unreported", once->unreported);
+    json_number("attempts", once->attempts);
     if (json_open_if("request", once->request_result[0] != '\0')) {
         json_string("host", once->request.host);
         json_time("time", once->request.start_ms);
@@ -186,7 +187,6 @@ static void json_once(const struct once_record *once)
         json_string_or_null("refusal", once->request_refusal);
         json_close('}');
     }
-    json_number("attempts", once->attempts);
     json_close('}');
 }
 
