@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # The answers at the start of docs/troubleshooting.md, with their commands as they are printed.
+#
+# no-asan: it tests the examples; other suites test the options that they use.
+# bats file_tags=no-asan
 
 load ../lib/common
 load ../lib/one_server

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # Waiters during a pause: the server loses the pause, or the last holder has crashed.
+#
+# no-tsan: the main thread makes these decisions before the job starts.
+# bats file_tags=no-tsan
 
 load ../lib/common
 load ../lib/locks

@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # The server has granted the lock, but it is not safe to start the job with it.
+#
+# no-tsan: the main thread makes these decisions before the job starts.
+# bats file_tags=no-tsan
 
 load ../lib/common
 load ../lib/locks
