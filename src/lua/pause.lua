@@ -2,7 +2,7 @@
 --
 -- KEYS  see lib/base.lua
 -- Reply {"OK", the time that the replaced pause had left, or 0}
-local token = ARGV[2] -- random, and the same if the request is repeated
+local request_token = ARGV[2] -- random, and the same if the request is repeated
 local duration = tonumber(ARGV[3])
 local administrator = ARGV[4] -- the TAIL of the value
 
@@ -15,7 +15,7 @@ local administrator = ARGV[4] -- the TAIL of the value
 
 -- A copy of this request that arrives late must not undo a later --pause or --resume.
 local function ignore_if_repeated()
-  return has_pause_id(get_field(FIELD.pause_ids), make_pause_id(token)) and {'OK', 0}
+  return has_pause_id(get_field(FIELD.pause_ids), make_pause_id(request_token)) and {'OK', 0}
 end
 
 local function pause()
@@ -27,7 +27,7 @@ local function pause()
     redis.call('ZREM', KEYS[4], earlier)
     wake_first() -- the new pause may end sooner
   end
-  add_pause_id(make_pause_id(token))
+  add_pause_id(make_pause_id(request_token))
   keep_record(duration) -- --list finds the pause by this key
   return {'OK', rest}
 end

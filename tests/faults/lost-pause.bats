@@ -10,7 +10,7 @@ load ../lib/servers
 load ../lib/gate
 
 pause_and_wait() {
-    lock --pause "${1-2h}" job &>/dev/null
+    lock --pause 2h job &>/dev/null
     waits waiter job
 }
 
