@@ -6,6 +6,7 @@ load ../lib/locks
 load ../lib/queue
 load ../lib/servers
 load ../lib/releases
+load ../lib/listeners
 
 setup_file() { releases_setup_file; }
 setup() { releases_setup; }
@@ -142,5 +143,23 @@ resume_waiter() {
         lock --resume job
         reap_all one
         assert_served one
+    done
+}
+
+@test "restored slot holders do not return after the --unlock of a release" {
+    local release name
+    for release in $(releases_matching all); do
+        hold one -S 2 job
+        hold two -S 2 job
+        await_listeners 2
+        rcli flushall
+        wake_holders
+        wait_until 10000 holders_are job 2
+        "$(release_program "$release")" --unlock --force job
+        wake_holders
+        for name in one two; do
+            reap "$name"
+            assert_status 79
+        done
     done
 }

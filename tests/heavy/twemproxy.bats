@@ -49,11 +49,18 @@ END
     assert_served one two
 }
 
+@test "a holder renews its lock behind twemproxy, although it cannot subscribe" {
+    hold_with_events holder -t "$(lease 3000)" job
+    wait_until 30000 renewed holder 5
+    let_go_quiet holder
+}
+
 @test "--doctor finds no fault in a server behind twemproxy" {
     run --separate-stderr lock --doctor
     assert_status 0
     assert_line_output '^warning .*this is a proxy such as twemproxy'
     assert_line_output '^warning .*waiters poll'
+    assert_line_output '^warning .*holders cannot be woken'
     assert_line_output '^ok .*an exclusive lock can be acquired'
     assert_line_output '^ok .*a shared lock can be acquired'
 }

@@ -31,6 +31,7 @@ static const char help[] =
     "  cut                  close all open connections\n"
     "  refuse, accept       stop listening, and listen again\n"
     "  forbid WORD          close each connection whose client sends WORD, until `pass`\n"
+    "  ignore WORD          drop each piece of data in which a client sends WORD, until `pass`\n"
     "  stats                `ok connections N open N c2s BYTES s2c BYTES trips N`; a trip\n"
     "                       is a request that follows a reply\n";
 
@@ -76,6 +77,7 @@ struct proxy {
     struct rule rules[2], next_rules[2];
     bool next_set;
     char forbidden[32]; /* see `forbid`; "": nothing */
+    bool ignores;       /* see `ignore` */
     uint64_t connections, bytes[2], trips;
 };
 
@@ -124,8 +126,9 @@ static bool flow_send(struct proxy *proxy, struct link *link, enum way way)
     size_t length = chunk->length - chunk->sent;
     if (way == C2S && proxy->forbidden[0] != '\0' &&
         memmem(chunk->bytes, chunk->length, proxy->forbidden, strlen(proxy->forbidden)) != NULL) {
-        link->cut = true;
-        return false;
+        flow_drop_first(flow);
+        link->cut = !proxy->ignores;
+        return !link->cut;
     }
     if (flow->rule.budget >= 0 && (uint64_t)flow->rule.budget < length)
         length = (size_t)flow->rule.budget;
@@ -318,7 +321,9 @@ static const char *command_run(struct proxy *proxy, char **word)
         links_cut(proxy);
         return NULL;
     }
-    if (word[0] != NULL && word[1] != NULL && strcmp(verb, "forbid") == 0) {
+    if (word[0] != NULL && word[1] != NULL &&
+        (strcmp(verb, "forbid") == 0 || strcmp(verb, "ignore") == 0)) {
+        proxy->ignores = strcmp(verb, "ignore") == 0;
         snprintf(proxy->forbidden, sizeof(proxy->forbidden), "%s", word[1]);
         return NULL;
     }
