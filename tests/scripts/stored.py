@@ -134,7 +134,8 @@ def refused(reason: str) -> Data:
 
 
 def crash_counted(run: Run, once: bool = False) -> Data:
-    return data(no_reports=1, no_report_runs=lines(run.line())) | (data(unreported=1, unreported_run=run) if once else {})
+    return data(no_reports=1,
+                no_report_runs=lines(run.line())) | (data(unreported=1, unreported_run=run) if once else {})
 
 
 def marked_unlocked(run: Run) -> Data:

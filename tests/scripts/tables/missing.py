@@ -63,6 +63,11 @@ row("after the end of the lease, old data does not make us wait",
     send=acquire(US, seen=OTHER), reply=ok(US.now),
     then=acquired(US.now))
 
+row("after the end of the lease, old data does not delay a waiter in the queue",
+    given=PAST | waiting(US),
+    send=acquire(US, seen=OTHER, number=TICKET), reply=ok(US.now),
+    then=acquired(US.now) | NO_WAITERS)
+
 # --- A holder that only a waiter has seen -------------------------------------------------------------
 
 row("a new run lets the first waiter decide",

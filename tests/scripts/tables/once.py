@@ -3,7 +3,7 @@
 from adapter import acquire, done, exhausted, held, ok
 from stored import (ANN, DAY, EMPTY, HOUR, LATER, MINUTE, NOW, NO_LOCK, NO_WAITERS, OTHER, PAST, PROBE, SECOND, SKIPPED,
                     TICKET, TTL, US, acquired, begun, data, go, granted_to, held_by, lines, lock, no_report, noted,
-                    queued, refused, requested, running_once, success, waiting, written)
+                    queued, refused, requested, running_once, started, success, waiting, written)
 from table import row
 
 STARTED = acquired(US.now) | noted("started") | data(running=US.now, attempts=f"1:{NOW}")
@@ -130,6 +130,11 @@ row("the host of the oldest line also keeps a newer request",
     send=acquire(US, once=HOUR, age=500), reply=held(OTHER),
     then=written(request=US.requested(NOW - 500), request_result="held"))
 
+row("an old crash is not counted again",
+    given=PAST | data(running="", unreported=1, unreported_run=OTHER),
+    send=acquire(US, once=HOUR), reply=ok(US.now),
+    then=STARTED)
+
 # --- Attempts -----------------------------------------------------------------------------------------
 
 for limit in 0, 3:
@@ -200,3 +205,11 @@ row("a new run does not wait after the last attempt has crashed",
     given=begun(OTHER) | data(running=OTHER, attempts=f"1:{FIRST}") | waiting(ANN),
     send=acquire(US, once=HOUR, attempts=1), reply=exhausted(1),
     then=refused("exhausted") | noted("not started"), messages=[go(ANN)])
+
+SLOW = started("us", ago=2 * TTL)
+
+row("a run that is taken back after its first lease does not count as a crash",
+    given=running_once(SLOW) | data(attempts=f"1:{SLOW.start} 1:{SLOW.start - HOUR}"),
+    send=acquire(US, once=HOUR, attempts=1, age=HOUR), reply=exhausted(1),
+    then=NO_LOCK | written(current=SLOW.undone, running="", request_result="not started")
+    | data(attempts=f"1:{SLOW.start - HOUR}") | refused("exhausted"))

@@ -1,8 +1,8 @@
 """Waking the holders of a missing lock, and restoring shared and slot holders."""
 
 from adapter import GONE, OK, READ_ONLY, acquire, held, held_by_seen, missing, ok, paused, release, restore, taken
-from stored import (ANN, EMPTY, HOUR, LATER, LEFT, NOW, NO_HOLDERS, OTHER, PAST, PAUSE, PAUSED, PREFIX, SECOND,
-                    TOMBSTONE, TTL, US, YESTERDAY, acquired, begun, data, go, held_by, history, holders, lock,
+from stored import (ANN, EMPTY, HOUR, LATER, LEFT, NOW, NO_HOLDERS, NO_WAITERS, OTHER, PAST, PAUSE, PAUSED, PREFIX,
+                    SECOND, TOMBSTONE, TTL, US, YESTERDAY, acquired, begun, data, go, held_by, history, holders, lock,
                     no_report, reported, waiting, written)
 from table import row
 
@@ -66,6 +66,11 @@ row("a holder that ends without its value wakes the others instead of granting t
     send=release(US.shared, again=True), reply=OK,
     then=reported(US, 10 * SECOND), messages=[WAKE, go(ANN)])
 
+row("a subscriber does not delay a waiter after a reported end",
+    given=PAST | waiting(US), subscribers=[CHANNEL],
+    send=NEW_RUN, reply=ok(US.now),
+    then=acquired(US.now) | NO_WAITERS)
+
 # --- Restoring shared and slot holders ----------------------------------------------------------------
 
 OURS, LATERS = US.in_slot(1, of=3), LATER.in_slot(2, of=3)
@@ -114,6 +119,11 @@ row("an exclusive holder is not restored after a later shared one",
 row("a replica does not restore a shared holder",
     given=EMPTY, server="replica",
     send=restore(US.shared), reply=READ_ONLY)
+
+row("a repeated request renews a restored shared holder",
+    given=holders({US.shared: LEFT}),
+    send=restore(US.shared), reply=OK,
+    then=holders({US.shared: TTL}))
 
 # --- The time for slower holders ----------------------------------------------------------------------
 

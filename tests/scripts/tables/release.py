@@ -1,8 +1,8 @@
 """RELEASE without --once, and the record of runs."""
 
 from adapter import GONE, OK, release, taken
-from stored import (ANN, HOUR, LATER, MINUTE, NOW, NO_LOCK, OTHER, PAST, SECOND, US, begun, data, held_by, history,
-                    last_run, lines, lock, no_report, reported, waiting, written)
+from stored import (ANN, HOUR, LATER, MINUTE, NOW, NO_LOCK, OTHER, PAST, SECOND, TTL, US, begun, data, held_by, history,
+                    last_run, lines, lock, marked_unlocked, no_report, reported, started, waiting, written)
 from table import row
 
 DURATION = NOW - US.start
@@ -140,6 +140,13 @@ row("a run with the same start is not a later one",
     send=release(US), reply=GONE,
     then=last_run(US, DURATION, 0) | data(last_success=NOW)
     | written(history=history(LATER.line(SECOND, 0), US.line(DURATION, 0)), runs=3, losses=1))
+
+LONG = started("us", ago=2 * TTL)
+
+row("a long run that --unlock has removed does not count as a crash",
+    given=begun(LONG) | marked_unlocked(LONG) | data(fence=NOW),
+    send=release(LONG), reply=GONE,
+    then=reported(LONG, 2 * TTL) | data(losses=1))
 
 # --- Repeated and late requests -----------------------------------------------------------------------
 
