@@ -5,7 +5,8 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from faults import EVENTS, FAILOVERS, FAULTS
+from faults import EVENTS, FAILOVERS, FAULTS, ONLY_FOR_SCRIPTS
+from proxy import SUBSCRIBE
 from scenarios import SCENARIOS
 from sites import ClusterSite, SentinelSite, Site
 
@@ -62,6 +63,8 @@ def is_possible(base: Case, step: Step) -> bool:
         "long-restart": step.point == "release1",  # a job does not survive it
         "frozen-failover": step.point == "job" and LAYOUTS[base.layout].count == 1,
     }
+    if step.point.startswith(SUBSCRIBE) and step.fault in ONLY_FOR_SCRIPTS:
+        return False
     return (step.fault in SCENARIOS[base.scenario].faults and conditions.get(step.fault, True)
             and (step.fault in EVENTS or step.point not in MOMENTS))
 

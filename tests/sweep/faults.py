@@ -195,6 +195,7 @@ EVENTS: dict[str, Callable[[Target], Awaitable[None]]] = {
                   snapshot, failover, empty_failover, frozen_failover)
 }
 FAULTS = [*REQUEST_FAULTS, *EVENTS]
+ONLY_FOR_SCRIPTS = set(REQUEST_FAULTS) - {"drop", "drop-reply", "reset-reply"}
 FAILOVERS = {"failover", "empty-failover", "frozen-failover"}
 LOSE_RECORD = {"wipe", "snapshot", "empty-failover"}
 LOSE_LOCK = {"evict", *LOSE_RECORD}

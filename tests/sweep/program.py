@@ -43,6 +43,7 @@ class Run:
         self.events: list[str] = []
         self.lines: list[str] = []
         self.fence = 0
+        self.is_shared = "-s" in words
         self._on_job = on_job
         self._job_pid = 0
         self._job_status: int | None = None
@@ -83,9 +84,9 @@ class Run:
     def job_is_running(self) -> bool:
         return self._job_pid != 0 and os.path.exists(f"/proc/{self._job_pid}/cwd")  # a zombie has none
 
-    async def until(self, *events: str) -> None:
+    async def until(self, *events: str, times: int = 1) -> None:
         """Waits for an event of --status-fd, for "job", or for the end of the run."""
-        while {"closed", *events}.isdisjoint(self.events):
+        while "closed" not in self.events and sum(map(self.events.count, events)) < times:
             self._changed.clear()
             await self._changed.wait()
 

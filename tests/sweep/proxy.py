@@ -14,11 +14,12 @@ from server import NETWORK, NO_ANSWER, PORT, Server
 
 # The proxy for the server 127.101.X.Y is 127.102.X.Y, and 127.103.X.Y after a change of the address.
 FIRST_NETWORK, SECOND_NETWORK = "127.102.", "127.103."
+SUBSCRIBE = "subscribe"  # instead of the name of a script
 
 
 @dataclass
 class Request:
-    """The commands that the run has sent in one piece. One of them, `call`, runs a script."""
+    """The commands that the run has sent in one piece. One of them, `call`, runs a script or subscribes a holder."""
 
     link: "Link"
     commands: list[resp.Command]
@@ -69,6 +70,8 @@ class Proxy:
         """Lets delayed requests arrive. Nobody reads their replies."""
         while requests:
             request = requests.pop(0)
+            if request.script == SUBSCRIBE:
+                continue  # it has no effect without its connection
             with contextlib.suppress(*NO_ANSWER):
                 await request.link.server.ask("EVAL", self.program.scripts[request.script], *request.call[2:])
 
@@ -120,7 +123,10 @@ class Link:
             if script := self._proxy.program.script_of(command):
                 self._proxy.on_request(Request(self, commands, command, script))
                 return
-        self.forward(commands)
+        if commands[0][0] == b"SUBSCRIBE" and commands[0][1].endswith(b":holders"):
+            self._proxy.on_request(Request(self, commands, commands[0], SUBSCRIBE))
+        else:
+            self.forward(commands)
 
     def forward(self, commands: list[resp.Command]) -> None:
         with contextlib.suppress(OSError):

@@ -18,7 +18,7 @@ from sites import Pool
 from stage import ADMIN, TESTED, TTL_S, Stage
 
 LIMIT_S = 100
-HOSTS = (TESTED, "other", "next")
+HOSTS = (TESTED, "partner", "other", "next")
 Facts = dict[str, object]
 
 # Every scenario has these facts if there is no fault.

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
 
 from faults import EARLIER_TTL_S, FAULTS, LOSE_LOCK, LOSE_RECORD
-from stage import ADMIN, TESTED, TTL_S, Stage
+from stage import ADMIN, NAME, TESTED, TTL_S, Stage
 
 WAIT = "-w 40s"
 ONCE = "--once 1h"
@@ -29,7 +29,7 @@ class Scenario:
 
     @property
     def past_options(self) -> str:
-        return ONCE if "--once" in self.options else "-s" if "-s" in self.options.split() else ""
+        return ONCE if "--once" in self.next_options else "-s" if "-s" in self.options.split() else ""
 
 
 async def alone(stage: Stage, options: str) -> None:
@@ -41,7 +41,7 @@ async def alone(stage: Stage, options: str) -> None:
 async def renewal(stage: Stage, options: str) -> None:
     tested = await stage.start(TESTED, options)
     await stage.moment("job")
-    await tested.until("extended")
+    await tested.until("extended", times=2)  # before and after it has subscribed
     await stage.run("other")
     await tested.finish()
 
@@ -99,8 +99,55 @@ async def newcomer(stage: Stage, options: str) -> None:
     await tested.finish()
 
 
+async def woken(stage: Stage, options: str) -> None:
+    """The holder must listen again after a fault, so that a new run can wake it after a flush."""
+    tested = await stage.start(TESTED, options)
+    await stage.until_holders_listen()
+    await stage.moment("job")
+    await stage.until_holders_listen()
+    await stage.ask_all("FLUSHALL")
+    await stage.run("other")
+    await tested.until("extended", times=tested.events.count("extended") + 1)
+    await tested.finish()
+    tested.lines = [line for line in tested.lines if "has been restored" not in line]  # a quorum does not print this
+
+
+async def woken_with_partner(stage: Stage, options: str) -> None:
+    partner = await stage.start("partner", options)
+    await woken(stage, options)
+    await partner.finish()
+
+
+async def waking(stage: Stage, options: str) -> None:
+    """The tested run arrives when the key of a listening holder is missing."""
+    other = await stage.start("other")
+    await stage.until_holders_listen()
+    await stage.ask_all(f"DEL lock:{NAME}")
+    await stage.run(TESTED, options)
+    await other.until("extended", times=other.events.count("extended") + 1)
+    await other.finish()
+
+
+async def after_unlock(stage: Stage, options: str) -> None:
+    other = await stage.start("other")
+    await stage.until_holders_listen()
+    await stage.administer(ADMIN, "--unlock --force")
+    await stage.run(TESTED, options)
+    await other.finish()
+
+
+async def resetting(stage: Stage, options: str) -> None:
+    """The administrator repeats the command only if it has reported a failure."""
+    await stage.run("other", ONCE)
+    tested = await stage.administer(TESTED, options)
+    if await tested.process.status() != 0:
+        await stage.settle()
+        await asyncio.sleep(EARLIER_TTL_S)
+        await stage.administer(ADMIN, options)
+
+
 async def rolling_restart(stage: Stage, options: str) -> None:
-    """All servers lose their data in turn, before the first renewal is due."""
+    """All servers lose their data in turn, between two regular renewals."""
     tested = await stage.start(TESTED, options)
     for site in stage.sites:
         await site.primary.kill()
@@ -141,9 +188,10 @@ async def paused_while_running(stage: Stage, options: str) -> None:
 
 ALL_SERVERS_UP = ["one", "1of3", "2of3", "sentinel", "cluster"]
 RENEWAL_S = TTL_S / 3
+RESTORED = {"tested": RAN, "other": HELD, "next": RAN, "past": False}
 SCENARIOS = {
     "plain": Scenario(alone, "", {"tested": RAN, "next": RAN, "history": "tested 0"}),
-    "renewal": Scenario(renewal, "", {"tested": RAN, "other": HELD, "next": RAN}, seconds=RENEWAL_S),
+    "renewal": Scenario(renewal, "", {"tested": RAN, "other": HELD, "next": RAN}, seconds=1 + RENEWAL_S),
     "held": Scenario(while_held, "", {"tested": HELD, "other": RAN, "next": RAN, "skips": 1}),
     "wait": Scenario(behind_other, WAIT, {"tested": RAN, "other": RAN, "next": RAN, "history": "tested 0, other 0"}),
     "wait-in-vain": Scenario(while_held, "-w 1s", {"tested": HELD, "other": RAN, "next": RAN, "skips": 1},
@@ -152,7 +200,7 @@ SCENARIOS = {
     "min-hold": Scenario(alone, "--min-hold 1h", {"tested": RAN, "next": HELD}),
     "once": Scenario(alone, ONCE, {"tested": RAN, "next": NO_JOB, "hosts": "tested"}, ONCE),
     "first-run": Scenario(alone, ONCE, {"tested": RAN, "next": NO_JOB, "hosts": "tested", "past": False}, ONCE,
-                          faults=set(FAULTS) - {"long-restart", "snapshot"}, has_past=False),
+                          faults=set(FAULTS) - {"long-restart", "snapshot"}, layouts=["one", "1of2"], has_past=False),
     "once-done": Scenario(after_other, ONCE, {"tested": NO_JOB, "other": RAN, "next": NO_JOB}, ONCE),
     "once-wait": Scenario(behind_other, f"{ONCE} {WAIT}",
                           {"tested": NO_JOB, "other": RAN, "next": NO_JOB, "hosts": "other, tested"}, ONCE),
@@ -161,6 +209,13 @@ SCENARIOS = {
     "silent-holder": Scenario(behind_silent_holder, WAIT, {"tested": RAN, "other": RAN, "next": RAN},
                               seconds=RENEWAL_S, faults=LOSE_LOCK, points=["acquire2", "queue"]),
     "newcomer": Scenario(newcomer, "", {"tested": RAN, "other": HELD, "next": RAN}, faults=LOSE_RECORD, points=["job"]),
+    "woken": Scenario(woken, "", RESTORED, seconds=1 + RENEWAL_S, faults=set(FAULTS) - {"term"}, points=["job"]),
+    "woken-shared": Scenario(woken_with_partner, "-s", {**RESTORED, "partner": RAN}, seconds=1 + RENEWAL_S,
+                             faults=set(FAULTS) - {"term", "snapshot"}, points=["job"]),
+    "waking": Scenario(waking, "", {"tested": HELD, "other": RAN, "next": RAN}, seconds=1 + RENEWAL_S,
+                       points=["acquire1", "acquire2"]),
+    "unlocked": Scenario(after_unlock, "", {"tested": RAN, "other": "ran, exit 79", "next": RAN, "losses": 1},
+                         faults=(), layouts=ALL_SERVERS_UP),
     "rolling-restart": Scenario(rolling_restart, "-t 60", {"tested": RAN, "other": HELD, "next": RAN, "past": False},
                                 seconds=6, faults=(), layouts=["1of3"]),
     "takeover": Scenario(failing_before_other, f"{BRIEFLY_ONCE} {WAIT} --attempts 2",
@@ -172,6 +227,8 @@ SCENARIOS = {
     "pause": Scenario(pausing, "--pause 1h", {"tested": NO_JOB, "other": RAN, "next": HELD}, needs="--pause",
                       layouts=ALL_SERVERS_UP),
     "resume": Scenario(resuming, "--resume", {"tested": NO_JOB, "next": RAN}, needs="--pause", layouts=ALL_SERVERS_UP),
+    "reset": Scenario(resetting, "--reset", {"tested": NO_JOB, "other": RAN, "next": RAN}, ONCE, needs="--reset",
+                      layouts=["one", "2of3", "sentinel", "cluster"]),
     "paused-waiter": Scenario(behind_pause, WAIT, {"tested": RAN, "next": RAN}, needs="--pause",
                               points=["acquire2", "queue"]),
     "paused-holder": Scenario(paused_while_running, "", {"tested": RAN, "next": HELD, "history": "tested 0"},

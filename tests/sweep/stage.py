@@ -14,6 +14,7 @@ from server import PASSWORD, USER, Server
 from sites import Site
 
 NAME = "nightly"
+CHANNEL = f"lock:{{lock:{NAME}}}:holders"
 TTL_S = 15
 TESTED = "tested"  # the host of the tested run
 ADMIN = "admin"  # this host does not wait for servers that are down
@@ -89,6 +90,18 @@ class Stage:
         await run.finish()
         return run
 
+    async def until_holders_listen(self) -> None:
+        """Waits until every run with a job has subscribed on every server that works."""
+        for server in self.primaries:
+            while int((await server.ask(f"PUBSUB NUMSUB {CHANNEL}"))[1]) < self._count_jobs():
+                await asyncio.sleep(0.2)
+
+    def _count_jobs(self) -> int:
+        return sum(run.job_is_running for run in self.runs.values())
+
+    async def ask_all(self, words: str) -> None:
+        await asyncio.gather(*(server.ask(words) for server in self.primaries))
+
     def phase(self) -> str:
         """Returns how far the tested run is."""
         tested, other = self.runs[TESTED], self.runs.get("other")
@@ -100,7 +113,8 @@ class Stage:
 
     def _on_job(self, run: Run) -> None:
         self.fences.append(run.fence)
-        self.has_overlap |= any(other.job_is_running for other in self.runs.values() if other is not run)
+        others = [other for other in self.runs.values() if other is not run and other.job_is_running]
+        self.has_overlap |= any(not (run.is_shared and other.is_shared) for other in others)
 
     def _on_request(self, index: int, request: Request) -> None:
         proxy, link = self.proxies[index], request.link
