@@ -9,6 +9,7 @@ from world import World
 
 SLACK = 250 * MS  # for a signal, a request or the start of a process, in addition to the stalls in the log
 RETRY = 300 * MS  # the longest pause between two renewals
+LISTEN_AFTER = S  # of a job, its holder subscribes
 DEMOTION = 12 * S  # the Sentinels need this long to make an old primary a replica
 QUORUM = World.GROUPS["three"]
 
@@ -23,6 +24,7 @@ LOSSES = {
     "rolling-restart": "restart without data",
     "server-snapshot": "old snapshot",
     "evict": "eviction",
+    "flush": "flush",
     "clock-forward": "clock forward",
 }
 
@@ -187,6 +189,11 @@ class Effects:
         refusals = self.refused_logins(self.history.group(job))
         return [span._replace(begin=time) for time in closed for span in touching(refusals, time, time)]
 
+    def not_listening(self, job):
+        """Returns the times in which nobody can wake a holder: its first second, and while frozen or disconnected."""
+        spans = [span for span in self.obstacles(job) if span.kind != "stall" or span.end - span.begin > RETRY]
+        return [Span(job.spawned, job.start + LISTEN_AFTER, 0, "first second"), *spans]
+
     def free_time(self, job, begin, end):
         """Returns for how much of this time nothing has kept a job from using its servers."""
         return end - begin - covered(self.obstacles(job), begin, end)
@@ -222,6 +229,7 @@ class Effects:
             loss
             for loss in self.all_losses(job, job.spawned, time)
             if self.may_have_acquired(job, loss.end if loss.cause == "failover" else loss.begin)
+            and (loss.cause != "eviction" or job.mode() == "x")
             and (loss.target not in QUORUM or self.is_needed(job, loss.target, loss.begin))
         ]
 

@@ -26,8 +26,10 @@ class Excuses:
     def overlap(self, job, other):
         """Returns why `job` may have run without its lock, which `other` had."""
         begin, end = max(job.start, other.start), min(job.last, other.last)
-        if any(self._has_reacted(job, fault.end, end) for fault in self._removals(job, begin)):
-            return "--unlock"
+        for fault in self._removals(job, begin):
+            first = self._first_after(job, fault.begin) or other
+            if self._could_not_wake(first, job, fault.begin) and self._has_reacted(job, fault.end, end):
+                return "--unlock"
         for loss in self.effects.losses(job, begin):
             is_later = job.acquired() > max(other.acquired(), loss.begin) and job.fence > other.fence
             if is_later and job.mode() == "x" and loss.cause != "failover":
@@ -80,13 +82,28 @@ class Excuses:
         later = [other for other in rivals if (other.acquired() or 0) >= max(time, job.acquired())]
         return min(later, key=lambda other: other.acquired(), default=None)
 
+    def _could_not_wake(self, other, job, since):
+        """Returns True if `other` can have acquired the lock after `since`, while `job` was not listening."""
+        for span in self.effects.not_listening(job):
+            end = span.end + span.tail + SLACK
+            end += self.effects.stalled(span.end, end + SLACK)
+            if since <= end and span.begin <= other.acquired() and self.effects.may_have_acquired(other, end):
+                return True
+        return False
+
     def _may_take(self, other, job, loss):
         """Returns True if `other` may acquire the lock of `job` after a loss, before it is restored."""
-        if job.mode() != "x" or other.acquired() <= job.acquired():
-            return True  # only the lock of a running exclusive holder is protected
+        if other.acquired() <= job.acquired():
+            return True  # only the lock of a running holder is protected
+        could_not_wake = self._could_not_wake(other, job, loss.begin)
+        if job.mode() != "x":  # a step of the clock removes only entries of the shared holders' key
+            return could_not_wake or loss.cause == "clock forward"
         seen = self._seen_at(other, job, loss)
         if seen:  # a waiter waits out the lease of a holder that it has seen
-            return self._has_grant_of_new_run(other, job, loss) or self._looks_expired(other, job, loss, seen)
+            has_grant = could_not_wake and self._has_grant_of_new_run(other, job, loss)
+            return has_grant or self._looks_expired(other, job, loss, seen)
+        if not could_not_wake:
+            return False
         is_restart = loss.cause in ("restart without data", "old snapshot") and loss.target not in QUORUM
         pauses = self.effects.pauses(other)
         saw_outage = loss.end - other.spawned - covered(pauses, other.spawned, loss.end) > SLACK
@@ -164,9 +181,15 @@ class Excuses:
             return "--unlock"
         for loss in self.effects.losses(job, time):
             is_recent = self.effects.free_time(job, loss.end, time) <= self.stop_after + SLACK
-            if is_recent and (not is_lost or job.mode() != "x" or self._may_be_taken(job, loss, time)):
+            if is_recent and (not is_lost or self._may_remain(job, loss) or self._may_be_taken(job, loss, time)):
                 return loss.cause
         return self._expiry(job, time) if self._may_have_expired(job, time) else None
+
+    def _may_remain(self, job, loss):
+        """Returns True if the entry or fencing token of a rival can have survived, and blocks a shared holder."""
+        if job.mode() == "x" or loss.cause not in ("old snapshot", "failover", "clock forward"):
+            return False
+        return any(self.history.rivals(job, min(job.acquired(), loss.begin - self.ttl), loss.end))
 
     def _may_be_taken(self, job, loss, time):
         """Returns True if another run can have got a fencing token between a loss and `time`."""

@@ -152,7 +152,8 @@ class Faults:
         environment = {"REDISLOCK_CONFIG": "/dev/null"}
         with self.world.network.nodes["admin"].inside():
             done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
-        removed = [self.contenders.alive.get(int(pid)) for pid in re.findall(r"\(pid (\d+),", done.stdout)]
+        pids = re.findall(r"^\S.*?\(pid (\d+),", done.stdout, re.MULTILINE)  # an indented line names the waiters
+        removed = [self.contenders.alive.get(int(pid)) for pid in pids]
         fields["id"] = ",".join(str(number) for number in sorted({holder.id for holder in removed if holder}))
         return True  # without an answer, it is unknown who was removed
 
@@ -197,6 +198,11 @@ class Faults:
     def _evict(self, fault):
         """Deletes only the key of a lock. Without a reply, the server may still have done it."""
         self.world.servers[fault.group].does(["DEL", f"lock:{fault.target}"])
+        return True
+
+    def _flush(self, fault):
+        """Deletes all data, but keeps the connections."""
+        self.world.servers[fault.target].does(["FLUSHDB"])
         return True
 
     def _servers_of(self, fault):

@@ -20,6 +20,7 @@ KINDS = {
     "freeze-job": (3, "all"),
     "unlock": (6, "all"),
     "evict": (3, "one loose"),
+    "flush": (8, "loose"),
     "server-restart": (8, "one three"),
     "server-empty": (8, "loose three"),
     "server-snapshot": (8, "loose"),

@@ -77,6 +77,8 @@ def cases():
         yield from group()
     for group in (stalls, quorums, records, refusals, renewals, waiters, expiries, late_successes, shells):
         yield from group()
+    for group in (listeners, shared_holders):
+        yield from group()
 
 
 def good():
@@ -420,6 +422,53 @@ def waiters():
         story.job(2, 2050, 2500, "loose-a", spawned=spawned)
         story.events(2, 2505, **seen, released=2501)
         yield f"after {kind}, {what} starts beside it", story, *verdict("overlap", cause)
+
+
+def listeners():
+    for kind, cause in (("evict", "eviction"), ("flush", "flush"), ("unlock", "--unlock")):
+        for what, begin, obstacle, excused in (
+            ("that listens", 1000, None, False),
+            ("in its first second", 5500, None, True),
+            ("in its second second", 4600, None, False),
+            ("that is frozen", 1000, (5900, 6200, "stop-holder", "loose", "loose-a", "id=1"), True),
+            ("that was frozen before", 1000, (4900, 5200, "stop-holder", "loose", "loose-a", "id=1"), False),
+            ("that is cut off", 1000, (5900, 6200, "partition", "loose", "h1:loose"), True),
+            ("while another host is cut off", 1000, (5900, 6200, "partition", "loose", "h2:loose"), False),
+        ):
+            story = Story()
+            story.fault(1, 6000, 6000, kind, "loose", "loose-a", "id=1" if kind == "unlock" else "")
+            if obstacle:
+                story.fault(2, *obstacle)
+            story.job(1, begin, 6300, "loose-a")
+            story.job(2, 6100, 6500, "loose-a")
+            yield f"after {kind}, a new run beside a holder {what}", story, *verdict("overlap", excused and cause)
+    for after, cause in ((100, "restart without data"), (900, None)):
+        story = Story()
+        story.fault(1, 5500, 6000, "server-empty", "loose", "loose")
+        story.job(1, 1000, 7000, "loose-a")
+        story.job(2, 6000 + after, 7500, "loose-a")
+        yield f"a new run beside the holder, {after} ms after a restart", story, *verdict("overlap", cause)
+
+
+def shared_holders():
+    for kind, begin, cause in (
+        ("flush", 1000, None),
+        ("flush", 5500, "flush"),
+        ("evict", 5500, None),
+        ("clock-forward", 1000, "clock forward"),
+    ):
+        story = Story()
+        story.fault(1, 6000, 6000, kind, "loose", "loose-a")
+        story.job(1, begin, 6300, "loose-a", words="-s")
+        story.job(2, 6100, 6500, "loose-a")
+        yield f"after {kind}, a run beside a shared job of {6000 - begin} ms", story, *verdict("overlap", cause)
+    for kind, holders, excused in (("server-empty", 2, 0), ("server-snapshot", 1, 0), ("server-snapshot", 2, 1)):
+        story = Story()
+        story.fault(1, 1500, 1600, kind, "loose", "loose")
+        for number in range(1, holders + 1):
+            story.job(number, 1000 + number, 1750, "loose-a", words="-s")
+        story.events(1, 1800, 79, lost_lost=1700, stopping_lost=1700)
+        yield f"one of {holders} shared holders is not restored after {kind}", story, [] if excused else ["no reason"], []
 
 
 def expiries():
