@@ -123,3 +123,22 @@ fill_history() {
     run -0 lock --status --connect-timeout 1s job
     assert_field 'no report' '2 .*'
 }
+
+@test "a success that reaches a quorum after its lease leaves the crash counted" {
+    local server
+    servers_start 3 --appendonly yes
+    URL=$URLS
+    spawn one lock --once 1h -w 1h -t "$(lease 4000)" job \
+        -c "for socket in $ROOM/redis-s?/sock; do redis-cli -s \$socket shutdown; done"
+    wait_until 60000 grep -q 'cannot report that the job has succeeded' "$ROOM/one.err"
+    freeze "$one"
+    for server in s1 s2 s3; do redis_restart "$server"; done
+    wait_until 10000 lock --status job
+    run -0 lock --status job
+    assert_field 'no report' '1 .*'
+    thaw "$one"
+    reap one
+    run -0 lock --status job
+    assert_table 0
+    assert_field 'no report' '1 .*, reported late'
+}

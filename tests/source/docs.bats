@@ -50,6 +50,7 @@ value_for() {
     conflict-exit-code) echo 3 ;;
     command) echo true ;;
     on-lost) echo warn ;;
+    forward) echo command ;;
     on-error) echo fail ;;
     log-format) echo json ;;
     attach) echo "$$" ;;

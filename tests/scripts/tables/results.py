@@ -1,9 +1,9 @@
 """The marks in the history, the reasons of refusals, and which runs count as crashes."""
 
-from adapter import GONE, OK, REJECTED, acquire, cancel, ok, paused, release, restore, taken
-from stored import (HOUR, LATER, NOW, NO_LOCK, OTHER, PAST, PAUSED, TTL, US, acquired, begun, crash_counted, data,
-                    held_by, history, lines, lock, marked_unlocked, no_report, noted, refused, reported, requested,
-                    running_once, started, written)
+from adapter import GONE, OK, REJECTED, acquire, cancel, ok, paused, release, restore, taken, unlock
+from stored import (CLIENT_NOW, HOUR, LATER, NOW, NO_LOCK, OTHER, PAST, PAUSED, TTL, US, acquired, begun, crash_counted,
+                    data, held_by, history, lines, lock, marked_unlocked, no_report, noted, refused, reported,
+                    requested, running_once, started, written)
 from table import row
 
 DURATION = NOW - US.start
@@ -100,3 +100,18 @@ row("if it crashes then, only its line is added",
     given=begun(OTHER) | crash_counted(OTHER),
     send=acquire(US), reply=ok(US.now),
     then=acquired(US.now) | no_report(OTHER))
+
+row("a long run that reports after --unlock is not counted",
+    given=begun(LATE) | marked_unlocked(LATE) | data(fence=NOW),
+    send=release(LATE), reply=GONE,
+    then=reported(LATE, TTL) | data(losses=1))
+
+row("the removal of an empty value adds no line",
+    given=lock(""),
+    send=unlock(""), reply=ok(removed=1),
+    then=NO_LOCK | written(unlocked=f"{CLIENT_NOW}:3:0:1", fence=NOW))
+
+row("a run with --once leaves an earlier crash as it is",
+    given=PAST | crash_counted(OTHER, once=True),
+    send=acquire(US, once=HOUR), reply=ok(US.now),
+    then=acquired(US.now) | noted("started") | data(running=US.now, attempts=f"1:{NOW}"))
