@@ -9,6 +9,7 @@ load ../lib/locks
 load ../lib/queue
 load ../lib/servers
 load ../lib/record
+load ../lib/listeners
 
 # Runs, pauses and resumes `job` on $URL.
 assert_history_and_pause() {
@@ -107,6 +108,7 @@ assert_all_modes() {
     run -0 lock --status -v job
     assert_table 3,2,3,1,2,1
     hold one job
+    await_first_renewal job s1 s2 s3
     rcli_at s1 del lock:job
     run -75 lock --status job
     refute_line_in "$output" 'no report'

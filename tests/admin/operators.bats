@@ -8,6 +8,7 @@ load ../lib/locks
 load ../lib/queue
 load ../lib/scripts
 load ../lib/page
+load ../lib/listeners
 
 setup() {
     one_server_setup
@@ -163,7 +164,7 @@ STEPS
     run --separate-stderr lock --unlock job --force
     assert_status 0
     assert_no_key lock:job
-    let_go one
+    process_end "$one"
 }
 
 @test "an option after the name of a run is a usage error and does not run anything" {
@@ -230,6 +231,7 @@ STEPS
 
 @test "--status reports that the holder does not renew the lock" {
     hold one -t 60 job
+    await_first_renewal job
     rcli pexpire lock:job 25000 >/dev/null
     status_of job
     assert_field 'time left' '2[45]s of 1m00s; not renewed for 3[5-9]s: the holder has crashed or cannot reach Redis'
@@ -282,6 +284,7 @@ STEPS
 @test "--status shows the last run and the number of runs, skipped runs and lost locks" {
     run lock job -c 'exit 3'
     hold one job
+    await_first_renewal job
     run lock -q job -- true
     run lock -q job -- true
     rcli del lock:job >/dev/null
@@ -741,12 +744,13 @@ consequence() {
         # shellcheck disable=SC2086 # words on purpose
         hold one $options job
         consequence 'the command may continue for up to 20s'
-        let_go one
+        process_end "$one"
     done
     hold one -t 60 job
+    await_first_renewal job
     rcli pexpire lock:job 25000 >/dev/null # as if its host could not reach the server any more
     consequence 'the command may continue for up to 2[45]s'
-    let_go one
+    process_end "$one"
 }
 
 @test "--unlock reports that it does not stop other programs and scripts with a token" {

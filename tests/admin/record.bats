@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/gate
+load ../lib/listeners
 
 days_left() {
     echo $((($(rcli ttl "$(state_key job)") + 3600) / 86400))
@@ -59,8 +60,9 @@ days_left() {
 
 @test "the report of a run that has lost the lock does not replace a later run as the last one" {
     runs holder job
+    await_first_renewal job
     rcli del lock:job >/dev/null
-    run -3 lock job -c 'exit 3'
+    run -3 without_waking lock job -c 'exit 3'
     finish holder
     reap holder
     assert_equal "$(lock --status --json job | jq -c '.[0] | [.last_run.status, .history[].status]')" '[3,3,0]'

@@ -9,6 +9,7 @@ load ../lib/common
 load ../lib/locks
 load ../lib/job
 load ../lib/trouble
+load ../lib/listeners
 
 setup() {
     common_setup
@@ -42,10 +43,11 @@ ended_at() {
 
 @test "if the server closes the connection, redislock renews the lock at once, long before it is due" {
     hold_through job -t 60 job
-    proxy_do cut
-    wait_until 10000 renewed job 1
+    await_first_renewal job
     proxy_do cut
     wait_until 10000 renewed job 2
+    proxy_do cut
+    wait_until 10000 renewed job 3
     let_go job
     assert_status 6
     assert_no_stderr

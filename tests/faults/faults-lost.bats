@@ -5,6 +5,7 @@
 load ../lib/common
 load ../lib/locks
 load ../lib/trouble
+load ../lib/listeners
 
 setup() {
     common_setup
@@ -32,7 +33,7 @@ setup() {
     hold_through job -t "$(lease 4000)" job
     proxy_do hold # a renewal would restore the key
     rcli del lock:job
-    hold other job
+    without_waking hold other job
     proxy_do pass
     reap job
     assert_status 79
@@ -87,7 +88,7 @@ setup() {
     hold_through job -t "$(lease 4000)" job
     proxy_do hold # a renewal would restore the key
     rcli del lock:job
-    run --separate-stderr lock job -- true
+    run --separate-stderr without_waking lock job -- true
     assert_status 0
     proxy_do pass
     reap job
@@ -134,7 +135,7 @@ setup() {
     hold_through job -t "$(lease 4000)" job
     proxy_do hold
     rcli flushall
-    hold other job
+    without_waking hold other job
     proxy_do pass
     reap job
     assert_status 79

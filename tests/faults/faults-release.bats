@@ -5,6 +5,7 @@
 load ../lib/common
 load ../lib/locks
 load ../lib/trouble
+load ../lib/listeners
 
 setup() {
     common_setup
@@ -31,8 +32,9 @@ finish() {
 # ShedLock#2583, laravel#26213, #20709, #53342, reinhardt-web#740
 @test "a release never deletes the lock of the next holder" {
     start job job
+    await_first_renewal job
     rcli del lock:job
-    hold other job
+    without_waking hold other job
     local value
     value=$(rcli get lock:job)
     finish job
@@ -48,6 +50,7 @@ finish() {
     local theirs holder='another program'
     for theirs in other '' 1 'a b' almost-ours; do
         start job job
+        await_first_renewal job
         [[ $theirs != almost-ours ]] || theirs=$(rcli get lock:job)x holder='.* \(pid '
         rcli set lock:job "$theirs" px 60000
         finish job
@@ -62,6 +65,7 @@ finish() {
 # ShedLock#2583, laravel#26213, #20709, #53342, reinhardt-web#740
 @test "a release never deletes a key that has another type" {
     start job job
+    await_first_renewal job
     rcli del lock:job
     rcli rpush lock:job a b
     finish job
@@ -72,11 +76,13 @@ finish() {
 # ShedLock#2583, laravel#26213, #20709, #53342, reinhardt-web#740
 @test "with --min-hold, a release does not overwrite the lock of the next holder" {
     start job --min-hold 30 job
+    await_first_renewal job
     rcli set lock:job theirs px 60000
     finish job
     assert_line_stderr 'the lock was lost'
     assert_equal "$(rcli get lock:job)" theirs
     start job2 --min-hold 30 job2
+    await_first_renewal job2
     rcli del lock:job2
     finish job2
     assert_line_stderr 'the lock was lost'
@@ -86,11 +92,13 @@ finish() {
 # redsync#107, #125, #143
 @test "a deleted key, a lost lock and an unreachable server are reported with different messages" {
     start deleted deleted
+    await_first_renewal deleted
     rcli del lock:deleted
     finish deleted
     assert_one_line ': deleted: the lock was lost while the command was running: its key was missing when the command ended$'
 
     start taken taken
+    await_first_renewal taken
     rcli set lock:taken theirs px 60000
     finish taken
     assert_one_line ': taken: the lock was lost while the command was running: it is now held by another'
@@ -174,6 +182,7 @@ child_has_ended() {
     proxy_start
     lock job -- true # the server has cached the scripts
     URL=$PROXY_URL start job job
+    await_first_renewal job
     proxy_do drop s2c
     touch "$ROOM/job.go"
     wait_until 5000 key_absent lock:job

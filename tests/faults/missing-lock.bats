@@ -9,6 +9,15 @@ load ../lib/locks
 load ../lib/queue
 load ../lib/servers
 load ../lib/gate
+load ../lib/trouble
+load ../lib/listeners
+
+# Starts a holder that no run can wake, so that its key stays missing. Its next renewal is due after 20 s.
+start_deaf_holder() {
+    acl_user -subscribe
+    as_user runs holder job
+    await holder extended
+}
 
 # ask_again: wakes the waiters, and waits until the server has answered one.
 ask_again() {
@@ -22,7 +31,7 @@ ask_again() {
 
 @test "if only the key of the lock is evicted, a waiter waits until the holder has released it" {
     redis_start
-    runs holder job
+    start_deaf_holder
     waits waiter job
     rcli del lock:job >/dev/null
     ask_again
@@ -48,7 +57,7 @@ ask_again() {
 
 @test "a run that has not seen the holder does not grant its missing lock to a waiter that has" {
     redis_start
-    runs holder job
+    start_deaf_holder
     waits waiter job
     rcli del lock:job >/dev/null
     run --separate-stderr lock job -- true
@@ -59,7 +68,7 @@ ask_again() {
 
 @test "a waiter that leaves does not grant a missing lock to the next one" {
     redis_start
-    runs holder job
+    start_deaf_holder
     waits first job
     waits second job
     rcli del lock:job >/dev/null
@@ -73,9 +82,9 @@ ask_again() {
     redis_start
     runs holder --once 1h job
     waits waiter --once 1h -t 5 job
+    freeze "$holder"
     rcli del lock:job >/dev/null
     rcli save >/dev/null
-    freeze "$holder"
     redis_restart
     wait_until 15000 calls_reach exec 3 # an unknown script, before the head start, and after it
     assert_no_key lock:job
@@ -88,7 +97,7 @@ ask_again() {
 
 @test "a snapshot with an earlier expiry of the key does not shorten the lease that a waiter has seen" {
     redis_start
-    runs holder job
+    start_deaf_holder
     waits waiter job
     rcli pexpire lock:job 2000 >/dev/null
     ask_again
@@ -102,6 +111,8 @@ ask_again() {
     servers_start 3
     URL=$URLS runs holder job
     URL=$URLS waits waiter job
+    await_first_renewal job s1 s2 s3
+    freeze "$holder" # the waiter would make it restore the lock
     redis_use s3
     rcli_at s1 flushall >/dev/null
     rcli_at s2 del lock:job >/dev/null

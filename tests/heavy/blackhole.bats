@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/locks
 load ../lib/servers
 load ../lib/namespace
+load ../lib/listeners
 
 setup() {
     common_setup
@@ -104,6 +105,7 @@ lock_is_older_than() {
 @test "a release that was given up reaches the server when the network returns" {
     run lock other -- true
     hold_with_events job -t 60 job
+    await_first_renewal job
     swallow_requests "$PORT"
     kill -TERM "$(held_pid job)"
     wait_until 20000 sending "$PORT"
@@ -214,9 +216,10 @@ lock_is_older_than() {
     wait_until 20000 knows_replicas watch 1
     URL=redis+sentinel://127.0.0.1:$(redis_port watch)/mymaster
     hold_with_events job -t 20 job
+    await_first_renewal job
     swallow "$PORT"
     wait_until 60000 names_master watch "$(redis_port replica1)"
-    wait_until 30000 renewed job 1
+    wait_until 30000 renewed job 2
     redis_use replica1
     assert_key lock:job
     kill -TERM "$(held_pid job)"

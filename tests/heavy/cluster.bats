@@ -5,6 +5,7 @@
 load ../lib/common
 load ../lib/locks
 load ../lib/servers
+load ../lib/listeners
 
 # The cluster of all tests in this file. Tests that damage it start their own.
 setup_file() {
@@ -798,6 +799,7 @@ n3_knows() {
     lock_with_replica
     lock "$name" -- true # the server caches the scripts
     hold_with_events job "$name"
+    await_first_renewal "$name" n1
     wait_until 10000 replica_has "$replica" "lock:$name"
     redis_freeze n1
     wait_until 15000 is_master_of_slots "$replica"

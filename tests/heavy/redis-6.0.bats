@@ -39,7 +39,7 @@ setup() {
     hold holder job
     queue_up one job
     queue_up two job
-    assert_equal "$(rcli pubsub channels | wc -l)" 2
+    all_listen 2
     let_go_quiet holder
     reap_all one two
     assert_served one two

@@ -6,6 +6,7 @@ load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
 load ../lib/job
+load ../lib/listeners
 
 setup() {
     one_server_setup
@@ -103,6 +104,7 @@ back_as_before() {
     view
     sees "^redislock: 0 locks under"
     hold one -t 30 report
+    await_first_renewal report
     sees "report +[^ ]+ $one witness"
     rcli pexpire lock:report 12000 >/dev/null
     sees '^\[#{3,4}-{6,7}\] report'

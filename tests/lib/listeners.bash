@@ -1,4 +1,4 @@
-# Holders of the lock `job` that listen to their channel. Loaded after common.bash:  load ../lib/listeners
+# Holders that listen to their channel, usually of the lock `job`. Loaded after common.bash:  load ../lib/listeners
 
 HOLDERS_CHANNEL='lock:{lock:job}:holders'
 
@@ -12,6 +12,18 @@ await_listeners() {
     for server in "${servers[@]:-main}"; do
         wait_until 15000 listeners_are "$1" "$server" || return
     done
+}
+
+# await_first_renewal NAME [SERVER]...: waits until the only holder of NAME has renewed the lock and listens, a second after
+# its start. Unless it is woken, it then sends nothing for a third of its TTL.
+await_first_renewal() {
+    HOLDERS_CHANNEL="lock:{lock:$1}:holders" await_listeners 1 "${@:2}"
+}
+
+# without_waking COMMAND...: runs COMMAND. redislock then logs in as a user who cannot wake holders.
+without_waking() {
+    rcli acl setuser silent on '>secret' '~*' +@all -publish >/dev/null
+    REDISLOCK_USER=silent REDISCLI_AUTH=secret "$@"
 }
 
 wake_holders() {

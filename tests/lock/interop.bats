@@ -5,6 +5,7 @@
 load ../lib/common
 load ../lib/one_server
 load ../lib/locks
+load ../lib/listeners
 
 # other_lock [MS]: acquires lock:job for another program. Prints OK, or nothing if the lock is held.
 other_lock() {
@@ -129,10 +130,12 @@ assert_theirs() {
 # --- Another program deletes redislock's lock ---
 
 @test "if the key was deleted and a new holder has the lock, redislock does not overwrite it" {
-    hold first -t 6s job # two seconds until the renewal
+    hold first job
+    await_first_renewal job
     assert_equal "$(compare_and_delete lock:job "$(rcli get lock:job)")" 1
-    run --separate-stderr lock --min-hold 60 job -- true
+    run --separate-stderr without_waking lock --min-hold 60 job -- true
     assert_status 0
+    wake_holders
     reap first
     assert_status 79
     assert_line_stderr 'lost the lock: '

@@ -372,7 +372,7 @@ odd_names() {
         hold sharer -s -- "${NAMES[index]}"
         spawn waiter lock -w inf --min-hold 60 -- "${NAMES[index]}" true
         wait_until 5000 somebody_waits
-        { rcli --raw keys '*' && rcli --raw pubsub channels; } >"$ROOM/keys"
+        { rcli --raw keys '*' && rcli --raw pubsub channels '*:queue:*'; } >"$ROOM/keys"
         assert_equal "$(wc -l <"$ROOM/keys")" 5 # state, holders, queue, leases, and the waiter's channel
         let_go sharer
         reap waiter
@@ -413,5 +413,5 @@ cluster_works() {
 }
 
 somebody_waits() {
-    [[ -n $(rcli pubsub channels) ]]
+    [[ -n $(rcli pubsub channels '*:queue:*') ]]
 }

@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
+load ../lib/listeners
 
 # --- Order ---
 
@@ -451,6 +452,7 @@ publish_to() {
     hold holder job
     queue_up one job
     queue_up two job
+    await_first_renewal job
     channel=$(channel "$one" job)
     before=$(scripts)
     for _ in {1..5}; do
@@ -499,7 +501,7 @@ publish_to() {
     reap_quiet two 20000
 }
 
-# Prints the connections of the waiters.
+# Prints the connections of the holder and the waiters.
 listeners() {
     rcli client list type pubsub | cut -d' ' -f1 | sort
 }

@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
+load ../lib/listeners
 
 @test "many jobs can share a lock, and an exclusive run gets it after the last of them has ended" {
     local a b c
@@ -138,26 +139,26 @@ load ../lib/queue
     assert_no_keys_left
 }
 
-@test "a shared holder whose entry is deleted loses the lock and exits 79" {
+@test "a shared holder whose entry is deleted after a later grant loses the lock and exits 79" {
     local a b
     hold a -s -t 3s job
-    hold b -s -t 3s job
+    hold b --no-restore -s -t 3s job
     rcli zrem "$(key_of holders job)" "$(holders_of job | grep ":$a:")" >/dev/null
     reap a
     assert_status 79
     assert_one_line '^redislock: job: lost the lock: this run is no longer one of its holders; stopping the command with SIGTERM$'
     holders_are job 1
     assert_equal "$(holders_of job | cut -d: -f9)" "$b"
-    # The same happens to all holders if the whole key is deleted.
+    # The latest holder would restore its entry, but not with --no-restore.
     rcli del "$(key_of holders job)" >/dev/null
     reap b
     assert_status 79
     assert_no_keys_left
 }
 
-@test "after FLUSHALL, a shared holder does not restore its entry" {
+@test "after FLUSHALL, a shared holder with --no-restore does not restore its entry" {
     local a
-    hold a -s -t 3s job
+    hold a --no-restore -s -t 3s job
     rcli flushall >/dev/null
     reap a
     assert_status 79
@@ -213,6 +214,7 @@ load ../lib/queue
 @test "another program's lock excludes shared runs, but a shared lock does not exclude the other program" {
     local a
     hold a -s job
+    await_first_renewal job
     assert_equal "$(rcli set lock:job theirs nx px 60000)" OK
     run --separate-stderr lock -s job -- true
     assert_status 75

@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
+load ../lib/listeners
 
 # Prints the numbers of the slots that are in use, in order.
 slots_taken() {
@@ -202,8 +203,9 @@ witness_env() {
     local a
     hold a -S 1 -t 60s other
     hold a -S 2 -t 60s job
+    await_first_renewal job
     rcli zrem "$(key_of holders job)" "$(holders_of job)" >/dev/null
-    hold b -S 2 job # the same slot
+    without_waking hold b -S 2 job # the same slot
     assert_equal "$(witness_env b SLOT)" 1
     let_go a
     assert_status 0

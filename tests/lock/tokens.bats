@@ -279,7 +279,7 @@ refute_blank() {
     assert_status 0
     assert_no_output
     assert_no_stderr
-    run --separate-stderr redislock --on-lost warn job -c '
+    run --separate-stderr redislock --no-restore --on-lost warn job -c '
         redis-cli -s "$SOCK" set lock:job other px 60000 >/dev/null
         "$REDISLOCK_BIN" --check; echo "$?"
         redis-cli -s "$SOCK" del lock:job >/dev/null
@@ -308,7 +308,7 @@ refute_blank() {
         redislock --prefix 'my[lock]*:' "$name" -c '"$REDISLOCK_BIN" --check'
     done
     # A later holder is not confused with this run, because it has another fencing token.
-    run --separate-stderr redislock -s --on-lost warn job -c '
+    run --separate-stderr redislock -s --no-restore --on-lost warn job -c '
         redis-cli -s "$SOCK" del "lock:{lock:job}:holders" >/dev/null
         TOKEN=$("$REDISLOCK_BIN" -s --acquire job)
         "$REDISLOCK_BIN" --check; echo "$?"'

@@ -149,8 +149,8 @@ reap_successful() {
     hold holder -t 60s job
     queue_up one job
     queue_up two job
-    rcli set lock:job theirs >/dev/null # overwrites the holder's value
     crash "$holder"
+    rcli set lock:job theirs >/dev/null # overwrites the holder's value
     rcli config resetstat >/dev/null
     # The waiters expect the holder to keep the lock for 60 s, and the other program does not notify them. Without their
     # subscriptions, they send a new request.

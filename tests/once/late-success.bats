@@ -11,8 +11,7 @@ cut_off() {
     local server
     for server; do
         mv "$(redis_sock "$server")" "$ROOM/$server.sock"
-        _rcli "$ROOM/$server.sock" client kill type normal >/dev/null
-        _rcli "$ROOM/$server.sock" client kill type pubsub >/dev/null
+        _rcli "$ROOM/$server.sock" client kill user default >/dev/null
     done
 }
 

@@ -9,6 +9,7 @@ load ../lib/locks
 load ../lib/servers
 load ../lib/gate
 load ../lib/trouble
+load ../lib/listeners
 
 setup() {
     common_setup
@@ -71,7 +72,7 @@ setup() {
     wait_until 15000 holds_on s1 lock:job
     redis_kill9 s3
     mv "$socket" "$socket.away"
-    _rcli "$socket.away" client kill type normal >/dev/null
+    _rcli "$socket.away" client kill user default >/dev/null
     kill -TERM "$job"
     pause 1
     mv "$socket.away" "$socket"
@@ -148,11 +149,10 @@ setup() {
     hold_all first -t 18 job
     freeze "$first" # it would renew the lock as soon as s2 closes the connection
     redis_restart s3
-    # s1 and s2 hold the lock. s2 loses its data, and another job runs on s2 and s3 before the first renewal.
+    # s1 and s2 hold the lock. s2 loses its data, and another job runs on s2 and s3 before the next renewal.
     redis_restart s2
     run --separate-stderr quorum job -- printenv REDISLOCK_FENCE
     assert_status 0
-    assert_equal "$(grep -c '"event":"extended"' "$ROOM/first.events")" 0
     thaw "$first"
     reap first 60000
     assert_status 79
@@ -225,6 +225,7 @@ setup() {
 
 @test "if other programs have the lock on a majority at the end, the loss is reported" {
     hold_all job -t 90 job
+    await_first_renewal job s1 s2 s3
     rcli_at s1 set lock:job other px 60000
     rcli_at s2 set lock:job other px 60000
     let_go job

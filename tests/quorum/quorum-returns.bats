@@ -6,6 +6,7 @@ load ../lib/locks
 load ../lib/servers
 load ../lib/gate
 load ../lib/trouble
+load ../lib/listeners
 
 setup() {
     common_setup
@@ -76,8 +77,8 @@ on_all() {
 
 @test "a success with --once does not count if another run has had the lock on a majority" {
     URL=$URLS runs first --once 1h job
-    wait_until 10000 holds_on s1 lock:job
-    wait_until 10000 holds_on s3 lock:job
+    await_first_renewal job s1 s2 s3
+    on_all acl setuser default -publish # the next run cannot wake the holder
     rcli_at s2 flushall >/dev/null
     rcli_at s3 flushall >/dev/null
     run quorum --once 1h job -- false
@@ -100,8 +101,7 @@ on_all() {
 
 @test "a run with --once ends immediately if one server has lost its data and another one does not answer" {
     URL=$URLS runs job -t 30 --once 1h job
-    wait_until 10000 holds_on s1 lock:job
-    wait_until 10000 holds_on s2 lock:job
+    await_first_renewal job s1 s2 s3
     rcli_at s1 flushall >/dev/null
     redis_freeze s3
     finish job

@@ -4,6 +4,7 @@
 load ../lib/common
 load ../lib/locks
 load ../lib/servers
+load ../lib/listeners
 
 @test "a run acquires and releases the lock on all servers, with a different token on each" {
     local i values=()
@@ -472,7 +473,8 @@ stops_between_attempts() {
     let_go job
     run --separate-stderr quorum --status job
     assert_status 0
-    URL=$URLS run --separate-stderr quorum job -c "\"$REDISLOCK_BIN\" -u '$URLS' --check job && echo held
+    URL=$URLS run --separate-stderr quorum --no-restore --on-lost warn job -c \
+        "\"$REDISLOCK_BIN\" -u '$URLS' --check job && echo held
         redis-cli -s $(redis_sock s1) del lock:job >/dev/null
         \"$REDISLOCK_BIN\" -u '$URLS' --check job && echo held
         redis-cli -s $(redis_sock s2) del lock:job >/dev/null
@@ -540,6 +542,7 @@ stops_between_attempts() {
 @test "--unlock --force does not remove a run that acquires the lock while it is removed from the servers" {
     servers_start 3
     hold_all old -t 30 job
+    process_end "$old" KILL # it would return to s3
     URL=$URLS spawn new lock -w inf -v -t 30 job -c "touch '$ROOM/ran'; sleep 4"
     wait_for_line "$ROOM/new.err" waiting
     URL=unix://$(redis_sock s3) lock --unlock --force job
@@ -606,6 +609,7 @@ STEPS
     URLS=$(IFS=, && echo "${urls[*]}")
     quorum job -- true # now the servers know the scripts
     hold_all job job
+    await_first_renewal job s1 s2 s3
     for number in 1 2 3; do
         PROXY_CONTROL=$ROOM/proxy-$number.control proxy_do hold s2c
     done

@@ -187,7 +187,7 @@ refused_without() {
     mkfifo "$ROOM/password"
     exec 8<>"$ROOM/password"
     rcli -a old --no-auth-warning config set requirepass new
-    rcli -a new --no-auth-warning client kill type normal skipme yes
+    rcli -a new --no-auth-warning client kill user default skipme yes
     kill -TERM "$job"
     reap job 30000
     assert_status 0

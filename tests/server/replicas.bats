@@ -8,6 +8,7 @@ load ../lib/common
 load ../lib/locks
 load ../lib/servers
 load ../lib/trouble
+load ../lib/listeners
 
 primary_and_replica() {
     redis_start main --tcp --repl-diskless-sync no
@@ -126,6 +127,7 @@ primary_and_replica() {
     redis_thaw replica1
     wait_for_line "$ROOM/job.ready" '^ready '
     [[ $(holder_field token lock:job) != "$token" ]]
+    await_first_renewal job # it also sends EVAL
     before=$(calls eval)
     proxy_do pass # now the server receives the cancellation, while the command runs
     wait_until 5000 calls_reach eval $((before + 1))

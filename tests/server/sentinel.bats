@@ -229,7 +229,7 @@ moved_to() {
     URL=redis+sentinel://${PROXY_URL#redis://}/mymaster
     hold_with_events job -t 10 job
     redis_use first
-    assert_key lock:job
+    assert_key "$(state_key job)"
     redis_use second
     wait_until 30000 key_exists lock:job
     let_go job
@@ -260,10 +260,10 @@ moved_to() {
     sentinel_and_servers 0
     hold_with_events job -t 3 job
     redis_kill9 watch
-    rcli client kill type normal >/dev/null
+    rcli client kill user default >/dev/null
     one_more_renewal job
     one_more_renewal job
-    rcli client kill type normal >/dev/null
+    rcli client kill user default >/dev/null
     let_go job
     assert_status 0
     assert_no_key lock:job

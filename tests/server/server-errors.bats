@@ -7,6 +7,7 @@
 
 load ../lib/common
 load ../lib/locks
+load ../lib/listeners
 load ../lib/servers
 load ../lib/trouble
 
@@ -461,6 +462,7 @@ server_is_busy() {
 @test "while the server cannot save its data, a run still learns that it has lost the lock" {
     redis_start
     hold job -t 9 job
+    await_first_renewal job
     rcli set lock:job other px 60000 >/dev/null
     break_saving
     reap job 20000
