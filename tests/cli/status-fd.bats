@@ -24,6 +24,11 @@ event_names() {
     jq -r .event "$ROOM/events" | xargs
 }
 
+# Like event_names, but without the renewal that a short job gets if a busy machine delays it by a second.
+short_job_events() {
+    event_names | sed 's/ extended//'
+}
+
 # event NAME FILTER: prints what the jq FILTER selects from the last event with this name.
 event() {
     jq -rs "map(select(.event == \"$1\")) | last | $2" "$ROOM/events"
@@ -60,7 +65,7 @@ assert_schema() {
 
 @test "the event started shows that the command exited 75, and not redislock" {
     with_events job -c 'exit 75' || true
-    assert_equal "$(event_names)" 'acquired started exited released ended'
+    assert_equal "$(short_job_events)" 'acquired started exited released ended'
     assert_equal "$(event ended .status)" 75
     : >"$ROOM/events"
     hold one job
@@ -79,7 +84,7 @@ assert_schema() {
     for status in 69 75 79 124 127 130 137; do
         : >"$ROOM/events"
         with_events job -c "exit $status" || true
-        assert_equal "$(event_names) $(event exited .status) $(event ended .status)" \
+        assert_equal "$(short_job_events) $(event exited .status) $(event ended .status)" \
             "acquired started exited released ended $status $status"
     done
     : >"$ROOM/events"
@@ -93,7 +98,7 @@ assert_schema() {
     assert_equal "$(event_names) $(event ended .status)" 'acquired released ended 127'
     : >"$ROOM/events"
     with_events --max-runtime 200ms job -- sleep 30 2>/dev/null || true
-    assert_equal "$(event_names)" 'acquired started stopping exited released ended'
+    assert_equal "$(short_job_events)" 'acquired started stopping exited released ended'
     assert_equal "$(event stopping .reason) $(event stopping .signal) $(event exited .signal) $(event ended .status)" \
         'max-runtime 15 15 124'
     : >"$ROOM/events"
@@ -138,7 +143,7 @@ assert_schema() {
     reap two
     reap three
     assert_status 0
-    [[ $(event_names) =~ ^(waiting\ )+acquired\ started\ exited\ released\ ended$ ]] || fail "$(event_names)"
+    [[ $(short_job_events) =~ ^(waiting\ )+acquired\ started\ exited\ released\ ended$ ]] || fail "$(event_names)"
     assert_schema
     : >"$ROOM/events"
     hold one job

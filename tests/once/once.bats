@@ -6,6 +6,8 @@ load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
 load ../lib/servers
+load ../lib/gate
+load ../lib/listeners
 
 # once [OPTION]... NAME: starts a run whose job adds a line to $ROOM/ran.
 once() {
@@ -240,11 +242,20 @@ STEPS
     assert_status 0
     once job
     assert_runs 0
-    run lock --once 1h other -c "redis-cli -s $SOCK set lock:other foreign"
+    runs other --once 1h other
+    await_first_renewal other
+    rcli set lock:other foreign
+    finish other
+    reap other
     assert_status 0
     assert_equal "$(state_field once_request other)" ''
     # another run has had the lock in the meantime
-    run lock --once 1h third -c "redis-cli -s $SOCK del lock:third; '$REDISLOCK_BIN' -u unix://$SOCK third -- true"
+    runs third --once 1h third
+    await_first_renewal third
+    rcli del lock:third
+    without_waking lock third -- true
+    finish third
+    reap third
     assert_status 0
     assert_equal "$(state_field once_request third)" ''
 }
