@@ -25,9 +25,12 @@ setup() {
 }
 
 @test "the program of an inner run with another file name gets TERM once" {
-    spawn job lock k -c './renamed inner -c "./worker slow; true" 2>/dev/null; true'
+    mkfifo go
+    spawn job lock k -c 'trap "read _ <go" TERM; ./renamed inner -c "./worker slow; true" 2>/dev/null & wait'
     started slow
     kill -TERM "$job"
+    assert_terms slow 1
+    echo >go
     wait_for_line job.err 'holding the lock until'
     assert_terms slow 1
 }

@@ -58,7 +58,7 @@ script() {
 start_table() {
     ln -s "$REDISLOCK_TOOLS/launch" .
     script >script.sh
-    spawn job lock "$@" k -- sh script.sh
+    spawn job sh -c 'exec "$@" </dev/zero' - "$REDISLOCK_BIN" -u "unix://$SOCK" "$@" k -- sh script.sh
     # shellcheck disable=SC2046 # one word for each process
     started command $(processes itself '.*')
 }
@@ -240,6 +240,17 @@ killed_job() {
     killed_job --ignore HUP --ignore INT --ignore QUIT lock
     assert_terms slow 1
     assert_key lock:k
+}
+
+@test "a /dev/null that is inherited from redislock does not make a background process, but another one does" {
+    ! grep -q '^Seccomp:.2' /proc/self/status || skip 'optional: a container may forbid kcmp(2)'
+    spawn job lock k -c 'echo ready $$ >command; ./worker slow | ./worker other </dev/null'
+    started slow other
+    kill -KILL "$(pid_of command)"
+    assert_terms slow 1
+    finish slow
+    reap job
+    assert_terms other 0
 }
 
 @test "-k kills the program of a killed script" {
