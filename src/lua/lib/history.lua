@@ -12,7 +12,7 @@ end
 
 -- Parses the line that starts at `at`, or else the first one. An empty line has the fencing token 0.
 local function parse_line(list, at)
-  local fence, status = string.match(list, '^(%d+):%d+:%d*:(%-?%d*):', at or 1)
+  local fence, status = string.match(list, '^(%d+):%d+:%d*:(%-?%d*):', at)
   return {fence = tonumber(fence) or 0, status = tonumber(status)}
 end
 
