@@ -30,10 +30,10 @@ other_fields() {
 
 @test "--reset of an unknown name suggests others and stores nothing" {
     lock report -- true
-    run -0 lock --reset reprot
+    run -0 lock --reset reports
     assert_field 'similar names' report
-    assert_line_output '^reprot: nothing to reset'
-    assert_no_key "$(state_key reprot)"
+    assert_line_output '^reports: nothing to reset'
+    assert_no_key "$(state_key reports)"
     run -0 lock --res report
     assert_output 'report: not paused'
     run -64 lock --reset
