@@ -135,15 +135,21 @@ static void start_thread(struct member *member)
     pthread_attr_destroy(&attributes);
 }
 
+static void join_thread(struct member *member)
+{
+    atomic_store(&member->has_turn, true);
+    if (member->has_thread)
+        pthread_join(member->thread, NULL);
+    member->has_thread = false;
+}
+
 static int inspect_member(struct member *member, inspection_function *inspect)
 {
     if (!is_open(member)) {
         log_error("out of memory");
         return STATUS_OS;
     }
-    atomic_store(&member->has_turn, true);
-    if (member->has_thread)
-        pthread_join(member->thread, NULL);
+    join_thread(member);
     if (failure_info(member->first_result)->is_temporary)
         return end_request(&member->inspection, member->first_result);
     return inspect(&member->inspection);
@@ -172,8 +178,14 @@ static struct tally inspect_members(const struct config *config, inspection_func
     struct tally tally = {.failure = STATUS_OK};
     for (size_t i = 0; i < count; i++)
         open_member(&members[i], config, i, context);
-    for (size_t i = 1; i < count && config->watch_ms == 0; i++)
+    /* during a timeout between two servers, a removed holder would return to the first one */
+    bool connects_first = config->mode == MODE_UNLOCK && count > 1;
+    for (size_t i = connects_first ? 0 : 1; i < count && config->watch_ms == 0; i++)
         start_thread(&members[i]);
+    for (size_t i = 0; i < count && connects_first; i++) {
+        join_thread(&members[i]);
+        waiting_end(&members[i].inspection.waiting);
+    }
     for (size_t i = 0; i < count; i++) {
         struct inspection *inspection = &members[i].inspection;
         if (has_headings)
