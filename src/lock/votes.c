@@ -183,7 +183,9 @@ const struct voter *votes_find_refusal(const struct voters *voters)
         return done;
     if (votes_count_answers(voters) < votes_needed(voters))
         return votes_find_failed(voters);
-    if (head_start != NULL)
+    bool has_holder = held != NULL && votes_count_held_by(voters, &held->lock->blocker.holder) >=
+                                          votes_needed(voters);
+    if (head_start != NULL && !has_holder)
         return head_start;
     /* the last attempt of --attempts may still be running, although a server lacks its lock */
     if (held != NULL && held->lock->blocker.holder.kind == HOLDER_HELD)

@@ -36,8 +36,7 @@ struct client_link {
     struct connection connection;
     char address[URL_HOST_MAX + 16]; /* for messages; "": the name of the client says enough */
     struct reply_reader *reader;
-    uint64_t received;     /* bytes */
-    uint64_t received_max; /* 0: no limit */
+    uint64_t received; /* bytes */
     bool has_called;
     bool subscribed;
     const char *channel; /* of a holder, to which each call subscribes again; or NULL */
@@ -110,6 +109,9 @@ void client_subscribed(struct client *client);
 
 /* Does the same for a subscription that outlasts calls. `channel` must outlive the connection. */
 void client_keep_subscribed(struct client *client, const char *channel);
+
+/* Cancels any subscription. Disconnects on failure. */
+enum failure client_unsubscribe(struct client *client, const struct deadline *deadline);
 
 /*
  * Waits for a message. `*message` is its text, which is valid until the next call. FAILURE_NONSENSE:

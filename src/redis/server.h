@@ -117,11 +117,17 @@ void server_disconnect(struct server *server);
 
 /* --- The subscription of a holder --- */
 
+/* Returns true if a subscription is worth trying, and there is time for four round trips. */
+bool server_should_subscribe(const struct server *server, const struct deadline *deadline);
+
 /*
  * Tries to subscribe to `channel`, until the connection ends or a call has SERVER_RELEASES. Each call
  * discards the messages before it. Returns false if the attempt has cost the connection.
  */
 bool server_subscribe(struct server *server, const char *channel, const struct deadline *deadline);
+
+/* Leaves the channel after a flood of messages. Returns false if that has cost the connection. */
+bool server_unsubscribe_if_flooded(struct server *server, const struct deadline *deadline);
 
 /* Returns that channel, or NULL if there is no such subscription. */
 const char *server_channel(const struct server *server);

@@ -25,16 +25,23 @@ static enum failure subscribe(struct client *client, const char *channel,
     return failure == NO_FAILURE ? send_command(client, join, "subscribe", deadline) : failure;
 }
 
+static bool is_flooded(const struct client *client)
+{
+    return client->flooded_ms != 0 && clock_boot_ms() < client->flooded_ms + AFTER_FLOOD_MS;
+}
+
+bool subscription_is_due(const struct subscription *subscription, const struct primary *primary)
+{
+    const struct client *client = &primary->client;
+    return client->link.channel == NULL && primary->connections > subscription->refused_until &&
+           !is_flooded(client) && client_is_connected(client);
+}
+
 bool subscription_try(struct subscription *subscription, struct primary *primary,
                       const char *channel, const struct deadline *deadline)
 {
     struct client *client = &primary->client;
-    bool is_flooded =
-        client->flooded_ms != 0 && clock_boot_ms() < client->flooded_ms + AFTER_FLOOD_MS;
-    if (client->link.channel != NULL || primary->connections <= subscription->refused_until ||
-        is_flooded || !client_is_connected(client))
-        return true;
-    if (subscribe(client, channel, deadline) == NO_FAILURE) {
+    if (client_is_connected(client) && subscribe(client, channel, deadline) == NO_FAILURE) {
         client_keep_subscribed(client, channel);
         subscription->connections_lost = 0;
         return true;
@@ -45,6 +52,12 @@ bool subscription_try(struct subscription *subscription, struct primary *primary
     if (++subscription->connections_lost >= CONNECTIONS_LOST_MAX)
         subscription->refused_until++; /* the next connection is only for renewals */
     return false;
+}
+
+bool subscription_end_if_flooded(struct client *client, const struct deadline *deadline)
+{
+    return client->link.channel == NULL || !is_flooded(client) ||
+           client_unsubscribe(client, deadline) == NO_FAILURE;
 }
 
 struct pollfd subscription_watch(const struct client *client)

@@ -17,12 +17,13 @@ struct subscription {
     int connections_lost;   /* by the last attempts in a row */
 };
 
-/*
- * Subscribes the present connection, unless it has subscribed or failed to. Returns false if the
- * attempt has cost the connection.
- */
+/* Returns true if the connection has neither subscribed nor failed to, and there was no flood. */
+bool subscription_is_due(const struct subscription *subscription, const struct primary *primary);
+
+/* These two return false if the connection is lost. */
 bool subscription_try(struct subscription *subscription, struct primary *primary,
                       const char *channel, const struct deadline *deadline);
+bool subscription_end_if_flooded(struct client *client, const struct deadline *deadline);
 
 /* Returns what to poll for: the end of the connection, or a message. */
 struct pollfd subscription_watch(const struct client *client);

@@ -80,6 +80,18 @@ assert_doctor_warns() {
     assert_holder_survives 2
 }
 
+@test "a holder that cannot log in again keeps its connection after a long message" {
+    redis_start
+    acl_user
+    as_user hold_with_events holder -t 10m job
+    await_listeners 1
+    rcli acl setuser job resetpass
+    printf %0300000d 0 | rcli -x publish "$HOLDERS_CHANNEL"
+    await_listeners 0
+    wait_until 10000 renewed holder 2
+    let_go_quiet holder
+}
+
 @test "messages cause at most two renewals in a second" {
     redis_start
     hold_with_events holder -t 10m job

@@ -33,6 +33,16 @@ assert_next_job_is_alone() { # [OPTION]...
     assert_status 0
 }
 
+@test "a holder loads the script for a restore before it listens" {
+    redis_start
+    hold holder -t 10m job
+    await_listeners 1
+    rcli config resetstat
+    rcli flushdb
+    assert_refused
+    assert_equal "$(rcli info errorstats | grep NOSCRIPT)" ''
+}
+
 @test "a new run wakes the holder of --attach" {
     redis_start
     spawn script sh -c '"$0" -u "$1" -t 10m --attach job && sleep 600' "$REDISLOCK_BIN" "unix://$SOCK"
@@ -128,6 +138,17 @@ assert_next_job_is_alone() { # [OPTION]...
     URL=unix://$(redis_sock s1) lock --unlock --force job
     wait_until 10000 renewed holder 2
     URL=unix://$(redis_sock s2) lock --unlock --force job
+    reap holder
+    assert_status 79
+}
+
+# timing: --unlock must reach the third server within a second after the first.
+# bats test_tags=timing
+@test "a holder does not survive an --unlock to which one server of a quorum does not answer" {
+    servers_start 3
+    hold_all holder -t 10m job
+    await_listeners 1 s1 s2 s3
+    URL=unix://$(redis_sock s1),unix://$ROOM/nothing,unix://$(redis_sock s3) lock --connect-timeout 2.5 --unlock --force job
     reap holder
     assert_status 79
 }

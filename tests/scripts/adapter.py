@@ -98,6 +98,9 @@ def restore(run: Run, *, fence: int = 0, once: int = 0, attempt: int = 1, first_
                                "late" if late else ""])
 
 
+LOAD_RESTORE = Request("restore", [])
+
+
 def resume(seen: Run | str) -> Request:
     return Request("resume", [CLIENT_NOW, seen], "still_paused")
 

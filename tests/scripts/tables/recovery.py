@@ -1,6 +1,7 @@
 """Waking the holders of a missing lock, and restoring shared and slot holders."""
 
-from adapter import GONE, OK, READ_ONLY, acquire, held, held_by_seen, missing, ok, paused, release, restore, taken
+from adapter import (GONE, LOAD_RESTORE, OK, READ_ONLY, acquire, held, held_by_seen, missing, ok, paused, release,
+                     restore, taken)
 from stored import (ANN, EMPTY, HOUR, LATER, LEFT, NOW, NO_HOLDERS, NO_WAITERS, OTHER, PAST, PAUSE, PAUSED, PREFIX,
                     SECOND, TOMBSTONE, TTL, US, YESTERDAY, acquired, begun, data, go, held_by, history, holders, lock,
                     no_report, reported, waiting, written)
@@ -70,6 +71,10 @@ row("a subscriber does not delay a waiter after a reported end",
     given=PAST | waiting(US), subscribers=[CHANNEL],
     send=NEW_RUN, reply=ok(US.now),
     then=acquired(US.now) | NO_WAITERS)
+
+row("loading RESTORE changes nothing",
+    given=PAST,
+    send=LOAD_RESTORE, reply=OK)
 
 # --- Restoring shared and slot holders ----------------------------------------------------------------
 
