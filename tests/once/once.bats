@@ -359,7 +359,7 @@ STEPS
     run lock --list
     assert_line_output '^job .*; succeeded [0-9.]+m?s ago$'
     run lock --status --json job
-    assert_line_output '"once":\{"success":\{"host":"[^"]+","end":"[^"]+","duration_ms":null\},.*,"request":null,"attempts":0\}'
+    assert_line_output '"once":\{"success":\{"host":"[^"]+","end":"[^"]+","duration_ms":null\},.*,"attempts":0,"request":null\}'
     once -v job
     assert_status 0
     assert_line_stderr "marked as done from $(hostname), [0-9:]{8}$"
