@@ -43,6 +43,7 @@ async def renewal(stage: Stage, options: str) -> None:
     await stage.moment("job")
     await tested.until("extended", times=2)  # before and after it has subscribed
     await stage.run("other")
+    await stage.recover()
     await tested.finish()
 
 

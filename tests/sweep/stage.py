@@ -134,6 +134,11 @@ class Stage:
     async def moment(self, name: str) -> None:
         """Marks a time between two requests. If it gets a fault, the runs have some time to react."""
         if any([self.inject(index, name, None) for index in range(len(self.sites))]):
+            await self.recover()
+
+    async def recover(self) -> None:
+        """If there were faults, waits until they are over and the runs have had some time to react."""
+        if self._tasks:
             await self.settle()
             await asyncio.sleep(1.5)
             await self.settle()  # the second fault of a pair must happen in the phase in which it began
