@@ -93,7 +93,7 @@ static void test_refusals(void)
     CHECK_INT(refusal("?a?"), NONE, "a refusal by a minority decides nothing");
     CHECK_INT(refusal("?H?"), NONE, "a head start does not begin without a majority");
     CHECK_INT(refusal("aH?"), 1, "a head start comes before a refusal");
-    CHECK_INT(refusal("Haa"), 1, "a holder with a majority needs no head start");
+    CHECK_INT(refusal("Hbb"), 1, "a holder with a majority needs no head start");
     CHECK_INT(refusal("+a?"), 1, "the lock is held if the votes are split");
     CHECK_INT(refusal("abb"), 1, "the holder with most servers is reported");
     CHECK_INT(refusal("Ea?"), 1, "the last attempt may still be running");
