@@ -192,6 +192,8 @@ class Effects:
     def not_listening(self, job):
         """Returns the times in which nobody can wake a holder: its first second, and while frozen or disconnected."""
         spans = [span for span in self.obstacles(job) if span.kind != "stall" or span.end - span.begin > RETRY]
+        # until its next renewal, a holder listens on the node that had the slot
+        spans = [span._replace(tail=self.ttl // 3) if span.kind == "slot-move" else span for span in spans]
         return [Span(job.spawned, job.start + LISTEN_AFTER, 0, "first second"), *spans]
 
     def free_time(self, job, begin, end):

@@ -77,7 +77,7 @@ def cases():
         yield from group()
     for group in (stalls, quorums, records, refusals, renewals, waiters, expiries, late_successes, shells):
         yield from group()
-    for group in (listeners, shared_holders):
+    for group in (listeners, moved_slots, shared_holders):
         yield from group()
 
 
@@ -448,6 +448,17 @@ def listeners():
         story.job(1, 1000, 7000, "loose-a")
         story.job(2, 6000 + after, 7500, "loose-a")
         yield f"a new run beside the holder, {after} ms after a restart", story, *verdict("overlap", cause)
+
+
+def moved_slots():
+    for after, cause in ((900, "--unlock"), (1500, None)):
+        story = Story()
+        story.add(0, "name name=cluster-a group=cluster slots=0")
+        story.fault(1, 5500 - after, 6000 - after, "slot-move", "cluster", "cluster-a")
+        story.fault(2, 6000, 6000, "unlock", "cluster", "cluster-a", "id=1")
+        story.job(1, 1000, 6300, "cluster-a")
+        story.job(2, 6100, 6500, "cluster-a")
+        yield f"an overlap after --unlock, {after} ms after the slot has moved", story, *verdict("overlap", cause)
 
 
 def shared_holders():
