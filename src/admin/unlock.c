@@ -49,6 +49,8 @@ static void print_consequence(const struct holder_state *holder)
     } else {
         text_add(line, "the command may continue for up to ");
         text_add_duration(line, (most_ms + 999) / 1000 * 1000);
+        if (!holder_state_is_overdue(holder))
+            text_add(line, ", but is usually stopped at once");
     }
     output_text(line);
 }

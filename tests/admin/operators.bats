@@ -743,7 +743,7 @@ consequence() {
     for options in -t60 '-s -t60' '-S3 -t60'; do
         # shellcheck disable=SC2086 # words on purpose
         hold one $options job
-        consequence 'the command may continue for up to 20s'
+        consequence 'the command may continue for up to 20s, but is usually stopped at once'
         process_end "$one"
     done
     hold one -t 60 job
