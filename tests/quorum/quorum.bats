@@ -543,16 +543,19 @@ stops_between_attempts() {
     servers_start 3
     hold_all old -t 30 job
     process_end "$old" KILL # it would return to s3
-    URL=$URLS spawn new lock -w inf -v -t 30 job -c "touch '$ROOM/ran'; sleep 4"
+    URL=$URLS spawn new lock -w inf -v -t 30 job -c "touch '$ROOM/ran'; until [ -e '$ROOM/end' ]; do sleep 0.1; done"
     wait_for_line "$ROOM/new.err" waiting
     URL=unix://$(redis_sock s3) lock --unlock --force job
-    redis_freeze s2
-    spawn remover "$REDISLOCK_BIN" -u "$URLS" --unlock --force job
+    redis_use s2
+    proxy_start
+    proxy_do forbid lock:job # the first request to each server is for another name
+    spawn remover "$REDISLOCK_BIN" -u "${URLS/unix:\/\/$SOCK/$PROXY_URL}" --connect-timeout 60 --unlock --force job
     wait_until 10000 test -e "$ROOM/ran" # it holds the lock on s1 and s3
-    redis_thaw s2
+    proxy_do pass
     reap remover
     assert_status 0
     holds_on s3 lock:job
+    touch "$ROOM/end"
     reap new
     assert_status 0
 }
