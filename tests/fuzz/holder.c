@@ -27,14 +27,21 @@ static void check_ranges(const struct holder *holder)
     check_word(holder->command);
 }
 
+/* A long word is cut before the character that does not fit. */
+static void check_same_word(const char *word, const char *copy)
+{
+    size_t kept = strlen(word) > KEPT ? text_whole_length(word, KEPT) : KEPT;
+    REQUIRE(strncmp(word, copy, kept) == 0);
+}
+
 static void check_same(const struct holder *one, const struct holder *other)
 {
     REQUIRE(one->slot == other->slot && one->start_ms == other->start_ms);
     REQUIRE(one->ttl_ms == other->ttl_ms && one->pid == other->pid);
-    REQUIRE(strncmp(one->host, other->host, KEPT) == 0);
-    REQUIRE(strncmp(one->boot, other->boot, KEPT) == 0);
-    REQUIRE(strncmp(one->user, other->user, KEPT) == 0);
-    REQUIRE(strncmp(one->command, other->command, KEPT) == 0);
+    check_same_word(one->host, other->host);
+    check_same_word(one->boot, other->boot);
+    check_same_word(one->user, other->user);
+    check_same_word(one->command, other->command);
 }
 
 /* Checks that another fencing token does not change the rest of the holder. */
