@@ -16,7 +16,7 @@ run-fuzz: $(fuzz_names:%=run-fuzz-%)
 .SECONDARY: $(fuzz_names:%=$(BUILD)/fuzz/%)
 
 # The program `server` contains all of redislock, except what makes a run slow or different from the next run.
-replaced_server := connection_open clock_gettime poll randombytes_buf randombytes_uniform
+replaced_server := connection_open clock_gettime poll randombytes_buf randombytes_uniform signals_end_process
 
 # The longest input, if 1500 bytes are not enough to reach every limit.
 length_password := 65541

@@ -79,6 +79,7 @@ int __wrap_poll(struct pollfd *waits, nfds_t count, int timeout_ms);
 int __real_poll(struct pollfd *waits, nfds_t count, int timeout_ms);
 void __wrap_randombytes_buf(void *bytes, size_t length);
 uint32_t __wrap_randombytes_uniform(uint32_t bound);
+void __wrap_signals_end_process(int signal);
 
 static void hang_up(void)
 {
@@ -142,6 +143,12 @@ void __wrap_randombytes_buf(void *bytes, size_t length)
 uint32_t __wrap_randombytes_uniform(uint32_t bound)
 {
     return bound / 2;
+}
+
+/* The timer of libFuzzer may end a run, but not the process. */
+void __wrap_signals_end_process(int signal)
+{
+    (void)signal;
 }
 
 /* --- A run --- */
