@@ -38,6 +38,14 @@ async def alone(stage: Stage, options: str) -> None:
     await tested.finish()
 
 
+async def between_renewals(stage: Stage, options: str) -> None:
+    """No renewal is due between the fault and the release."""
+    tested = await stage.start(TESTED, options)
+    await stage.until_holders_listen()
+    await stage.moment("job")
+    await tested.finish()
+
+
 async def renewal(stage: Stage, options: str) -> None:
     tested = await stage.start(TESTED, options)
     await stage.moment("job")
@@ -200,6 +208,8 @@ SCENARIOS = {
     "shared": Scenario(alone, "-s", {"tested": RAN, "next": RAN}),
     "min-hold": Scenario(alone, "--min-hold 1h", {"tested": RAN, "next": HELD}),
     "once": Scenario(alone, ONCE, {"tested": RAN, "next": NO_JOB, "hosts": "tested"}, ONCE),
+    "once-long": Scenario(between_renewals, f"{ONCE} -t 60", {"tested": RAN, "next": NO_JOB}, ONCE, seconds=1,
+                          faults={"frozen-failover"}, points=["job"], layouts=["one", "sentinel", "cluster"]),
     "first-run": Scenario(alone, ONCE, {"tested": RAN, "next": NO_JOB, "hosts": "tested", "past": False}, ONCE,
                           faults=set(FAULTS) - {"long-restart", "snapshot"}, layouts=["one", "1of2"], has_past=False),
     "once-done": Scenario(after_other, ONCE, {"tested": NO_JOB, "other": RAN, "next": NO_JOB}, ONCE),
