@@ -2,6 +2,7 @@
 
 import collections
 import functools
+import itertools
 import sys
 
 from history import MS, S
@@ -192,9 +193,16 @@ class Effects:
     def not_listening(self, job):
         """Returns the times in which nobody can wake a holder: its first second, and while frozen or disconnected."""
         spans = [span for span in self.obstacles(job) if span.kind != "stall" or span.end - span.begin > RETRY]
+        # a slow network does not disconnect a holder, unless a request times out
+        spans = [span for span in spans if span.kind != "delay" or self._has_late_renewal(job, span)]
         # until its next renewal, a holder listens on the node that had the slot
         spans = [span._replace(tail=self.ttl // 3) if span.kind == "slot-move" else span for span in spans]
         return [Span(job.spawned, job.start + LISTEN_AFTER, 0, "first second"), *spans]
+
+    def _has_late_renewal(self, job, span):
+        times = [job.start, *job.times("extended"), job.stopped or job.last]
+        late = [pair for pair in itertools.pairwise(times) if pair[1] - pair[0] > self.ttl // 3 + SLACK]
+        return any(touching([span], *pair) for pair in late)
 
     def free_time(self, job, begin, end):
         """Returns for how much of this time nothing has kept a job from using its servers."""

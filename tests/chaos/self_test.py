@@ -77,7 +77,7 @@ def cases():
         yield from group()
     for group in (stalls, quorums, records, refusals, renewals, waiters, expiries, late_successes, shells):
         yield from group()
-    for group in (listeners, moved_slots, shared_holders):
+    for group in (listeners, slow_networks, moved_slots, shared_holders):
         yield from group()
 
 
@@ -448,6 +448,17 @@ def listeners():
         story.job(1, 1000, 7000, "loose-a")
         story.job(2, 6000 + after, 7500, "loose-a")
         yield f"a new run beside the holder, {after} ms after a restart", story, *verdict("overlap", cause)
+
+
+def slow_networks():
+    for renewed, cause in ((2000, None), (2500, "flush")):
+        story = Story()
+        story.fault(1, 1500, 4000, "delay", "host", "h1")
+        story.fault(2, 2600, 2600, "flush", "loose", "loose")
+        story.job(1, 1000, 2900, "loose-a")
+        story.events(1, 2905, extended=renewed, released=2901)
+        story.job(2, 2700, 3500, "loose-a")
+        yield f"an overlap on a slow network, with a renewal {renewed - 2000} ms late", story, *verdict("overlap", cause)
 
 
 def moved_slots():

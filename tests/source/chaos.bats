@@ -7,7 +7,7 @@ chaos=$BATS_TEST_DIRNAME/../chaos
     run python3 -B "$chaos/checker.py" --self-test
     printf '%s\n' "$output" | grep -v '^ok'
     [[ $status -eq 0 ]]
-    [[ $(grep -c '^ok' <<<"$output") -ge 121 ]]
+    [[ $(grep -c '^ok' <<<"$output") -ge 123 ]]
 }
 
 @test "the checker rejects an empty log" {
