@@ -164,14 +164,14 @@ async def promote_replica(target: Target) -> None:
 
 async def failover(target: Target) -> None:
     """The primary is killed, and a replica with all data replaces it."""
-    await target.site.add_replica()
     await down(target)
     await promote_replica(target)
 
 
 async def empty_failover(target: Target) -> None:
     """The primary is killed, and a replica that has not received the lock replaces it."""
-    replica = await target.site.add_replica()
+    replica = target.site.replica
+    assert replica is not None
     await down(target)
     await replica.wait_for("master_link_status:down", "INFO replication")
     await replica.ask("CONFIG SET replica-read-only no")
@@ -182,7 +182,6 @@ async def empty_failover(target: Target) -> None:
 
 async def frozen_failover(target: Target) -> None:
     """The primary freezes and is replaced. It continues, still as a primary, when the run next sends something."""
-    await target.site.add_replica()
     old = target.site.primary
     await target.site.freeze()
     await promote_replica(target)

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from cases import LAYOUTS, Case
-from faults import EVENTS, REQUEST_FAULTS, Target
+from faults import EVENTS, FAILOVERS, REQUEST_FAULTS, Target
 from proxy import Request
 from stage import Stage
 
@@ -34,14 +34,17 @@ class Injector:
         self._counts[site, name] += 1
         return f"{name}{self._counts[site, name]}"
 
+    def _point_now(self, site: int, name: str, fault: str) -> Point:
+        return Point(time.monotonic() - self._began, site, name, self._stage.phase(), fault)
+
     def inject(self, site: int, name: str, request: Request | None) -> bool:
         point = name = self._number(site, name) if request else name
         if request and self.reached and (site, point) not in self._plan:
             point = self._number(site, "+")
         fault = self._plan.get((site, point), "")
-        self.trace.append(Point(time.monotonic() - self._began, site, name, self._stage.phase(), fault))
+        self.trace.append(self._point_now(site, name, fault))
         if fault in EVENTS:
-            self._stage.spawn(self._apply_event(site, fault, request))
+            self._stage.spawn(self._apply_event(len(self.trace) - 1, request))
         elif fault and request:
             REQUEST_FAULTS[fault](self._stage.proxies[site], request)
         else:
@@ -49,8 +52,13 @@ class Injector:
         self.reached.add(point)
         return True
 
-    async def _apply_event(self, site: int, fault: str, request: Request | None) -> None:
+    async def _apply_event(self, at: int, request: Request | None) -> None:
+        """The runs continue while the event waits for its server, so the trace gets the time and phase of its start."""
+        _, site, name, _, fault = self.trace[at]
         async with self._turns[site]:  # a server must have restarted before it can fail again
+            if fault in FAILOVERS:
+                await self._stage.sites[site].add_replica()  # after a restart, it first has to synchronize again
+            self.trace[at] = self._point_now(site, name, fault)
             await EVENTS[fault](Target(self._stage, self._stage.sites[site], self._stage.proxies[site]))
         if request:
             request.forward()

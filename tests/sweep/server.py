@@ -110,7 +110,7 @@ class Server:
             await asyncio.sleep(min(0.03 * attempt, 0.25))
 
     async def save(self) -> bytes:
-        await self.ask("SAVE")
+        await self.wait_for("OK", "SAVE")  # it is refused while a replica synchronizes
         return self._snapshot.read_bytes()
 
     async def shut_down(self) -> bytes:

@@ -39,7 +39,7 @@ class Site:
     async def restart(self, snapshot: bytes) -> None:
         await self.primary.start(snapshot)
 
-    async def add_replica(self) -> Server:
+    async def add_replica(self) -> None:
         if self.replica is None:
             self.replica = Server(self.folder, self.settings)
             self.servers.append(self.replica)
@@ -48,7 +48,6 @@ class Site:
         await self.replica.wait_for("master_link_status:up", "INFO replication")
         await self.primary.ask("INCR replicated")
         await self.primary.wait_for("1", "WAIT 1 100")
-        return self.replica
 
     async def freeze(self) -> None:
         self.primary.send(signal.SIGSTOP)
