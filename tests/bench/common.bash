@@ -160,7 +160,7 @@ etcd_start() {
         skip "etcdctl lock: no etcd or etcdctl"
         return 1
     fi
-    local first=$((30000 + RANDOM % 9000))
+    local first=$((30000 + RANDOM % 2700)) # below the ephemeral ports, which thousands of runs leave occupied
     local peer="http://127.0.0.1:$((first + 1))"
     etcd_url="http://127.0.0.1:$first"
     "$etcd" --name bench --data-dir "$room/etcd" --listen-client-urls "$etcd_url" \

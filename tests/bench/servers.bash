@@ -169,7 +169,7 @@ failover_key() {
 }
 
 promoted_at() {
-    [[ $(redis-cli -p "$replica" role | head -1) == master ]]
+    [[ $(redis-cli -p "$replica" role 2>/dev/null | head -1) == master ]]
 }
 
 # Succeeds if the waiter is in the queue of the new primary and has subscribed to its channel.
