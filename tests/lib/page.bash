@@ -1,5 +1,5 @@
-# Runs the examples of redislock-recipes(7), or of another manual page ($PAGE). Loaded after common.bash:  load
-# lib/page
+# Runs the examples of redislock-recipes(7), or of the page $PAGE: redislock.1, README.md or docs/servers.md, for example.
+# Loaded after common.bash:  load ../lib/page
 
 # home_make: creates $HOME_DIR, the current directory of the examples, and $ROOM/bin with redislock.
 home_make() {
@@ -14,20 +14,34 @@ at_home() {
     export PATH=$ROOM/bin:$PATH REDISLOCK_URL=unix://$SOCK
 }
 
-# example NAME: prints an example as a reader sees it. The comment `.\" example: NAME` precedes it in the page.
+# Prints the path of $PAGE.
+page_file() {
+    case ${PAGE-} in
+    *.md) echo "$ROOT/$PAGE" ;;
+    *) echo "$ROOT/man/${PAGE:-redislock-recipes.7}" ;;
+    esac
+}
+
+# example NAME: prints an example as a reader sees it. The line before it is `.\" example: NAME` in a manual page, and
+# `<!-- example: NAME -->` in Markdown.
 example() {
     awk -v wanted="$1" '
-        $0 == ".\\\" example: " wanted { found = 1; next }
-        found && /^\.Bd -literal/ { inside = 1; next }
-        inside && /^\.Ed/ { exit }
-        inside { gsub(/\\&/, ""); gsub(/\\e/, "\\"); print; lines++ }
-        END { if (!lines) exit 1 }' "$ROOT/man/${PAGE:-redislock-recipes.7}" ||
-        fail "${PAGE:-redislock-recipes.7} has no example $1"
+        function print_roff(text) { gsub(/\\&/, "", text); gsub(/\\e/, "\\", text); print text; lines++ }
+        $0 == ".\\\" example: " wanted || ($1 $2 $4 == "<!--example:-->" && $3 == wanted) { found = 1; next }
+        !found { next }
+        indent && /^ *```$/ || display && /^\.Ed/ { exit }
+        indent { print substr($0, indent); lines++; next }
+        display { print_roff($0); next }
+        /^ *```/ { indent = index($0, "`"); next }
+        /^\.Bd -literal/ { display = 1; next }
+        /^\.Dl / { print_roff(substr($0, 5)) }
+        { exit }
+        END { exit !lines }' "$(page_file)" || fail "$(page_file) has no example $1"
 }
 
 # examples: prints the names of all examples.
 examples() {
-    sed -n 's/^\.\\" example: //p' "$ROOT/man/${PAGE:-redislock-recipes.7}"
+    sed -n 's/^\.\\" example: //p; s/^ *<!-- example: \(.*\) -->$/\1/p' "$(page_file)"
 }
 
 # example_to FILE NAME: writes an example to FILE, and makes FILE executable if it is a script.
