@@ -31,6 +31,7 @@ setup() {
     at_home
     lock nightly-report -- true
     example metrics.crontab | sed "s#^\* \* \* \* \* ##; s#/var/lib/prometheus/node-exporter#$HOME_DIR#" >line
+    here line
     run sh -c "$(<line)"
     assert_status 0
     run promtool check metrics <redislock.prom
