@@ -17,12 +17,11 @@ setup() {
     at_home
 }
 
-# answer TITLE: writes the section "The job TITLE" to ./text, and its commands to ./commands.
+# answer NAME: writes this example to ./commands, and the rest of its section to ./text.
 answer() {
-    sed -n "/^## The job $1\$/,/^## /p" "$ROOT/docs/troubleshooting.md" >text
-    sed -n '/^```sh$/,/^```$/ { /^```/!p }' text >commands
+    PAGE=docs/troubleshooting.md example_to commands "$1"
     here commands
-    [[ -s commands ]]
+    sed -n "/example: $1 /,/^## /p" "$ROOT/docs/troubleshooting.md" >text
 }
 
 # assert_explained WORDS: the commands print these words, and the text explains them.
@@ -34,7 +33,7 @@ assert_explained() {
 
 @test "the job did not run: --status names each reason" {
     local line=(redislock --once 6h --attempts 1 nightly-report --)
-    answer 'did not run'
+    answer did-not-run
     redislock --pause 1h nightly-report
     run -75 "${line[@]}" true
     redislock --resume nightly-report
@@ -53,7 +52,7 @@ assert_explained() {
 }
 
 @test "the job ran twice: --status shows why the first run did not count" {
-    answer 'ran twice'
+    answer ran-twice
     hold one --once 1s nightly-report
     let_go one
     redislock --once 6h -w 1m nightly-report -- true
@@ -71,8 +70,32 @@ assert_explained() {
     assert_served two
 }
 
+@test "the job hangs and ignores TERM: the second command kills it, and a waiter takes over" {
+    spawn one lock -t "$(lease 3000)" nightly-report -c 'trap "" TERM; echo $$; exec sleep 100'
+    wait_for_line "$ROOM/one.out" .
+    queue_up two nightly-report
+    answer hangs
+    sed "s/4711/$one/" commands | sh -e
+    run -75 redislock --status nightly-report
+    assert_line_output "held by .*pid $one,"
+    answer ignores-term
+    sh -e commands
+    reap one
+    assert_status 79
+    assert_no_process "$(<"$ROOM/one.out")"
+    reap_all two
+    assert_served two
+}
+
+@test "the job must run again now: while it still runs, the commands end at once" {
+    answer run-again
+    hold one --once 6h nightly-report
+    run -75 timeout 10 sh commands
+    let_go one
+}
+
 @test "the job must run again now: it runs once more" {
-    answer 'must run again now'
+    answer run-again
     printf '%s\n' '#!/bin/sh' 'echo run >>runs' >report.sh
     chmod +x report.sh
     redislock --once 6h nightly-report -- ./report.sh
@@ -82,7 +105,7 @@ assert_explained() {
 }
 
 @test "the job must stop everywhere: it ends, no waiter starts, and --done cancels them" {
-    answer 'must stop everywhere'
+    answer stop-everywhere
     hold one --once 6h -t "$(lease 3000)" nightly-report
     queue_up two --once 6h nightly-report
     sh -e commands
@@ -92,6 +115,23 @@ assert_explained() {
     sed 's/--unlock/& --done/' commands | sh -e
     reap_quiet two
     assert_served
+}
+
+@test "the job must stop everywhere: if the pause fails, the lock is not passed on to a waiter" {
+    answer stop-everywhere
+    hold one nightly-report
+    run -69 sh -c "$(sed "s#--pause#-u unix://$ROOM/none.sock --connect-timeout 10ms &#" commands)"
+    assert_equal "$(holder_field pid lock:nightly-report)" "$one"
+    let_go_quiet one
+}
+
+@test "the prefix for status 76 avoids the other program's key, and needs no other ACL" {
+    local prefix
+    prefix=$(sed -nE 's/^\| 76 .*`--prefix ([^`]+)`.*/\1/p' "$ROOT/docs/troubleshooting.md")
+    rcli acl setuser cron on '>secret' '~lock:*' '&lock:*' +@all
+    rcli lpush lock:job theirs
+    REDISCLI_AUTH=secret run -76 redislock --user cron job -- true
+    REDISCLI_AUTH=secret run -0 redislock --user cron --prefix "$prefix" job -- true
 }
 
 @test "during an outage, a waiter has no child process, and a run that reports its end has only its watchdog" {

@@ -6,6 +6,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/listeners
+load ../lib/page
 
 # other_lock [MS]: acquires lock:job for another program. Prints OK, or nothing if the lock is held.
 other_lock() {
@@ -33,6 +34,16 @@ assert_theirs() {
     assert_one_line "^redislock: job: held by another program \(redislock did not write its value\)$"
     [[ ! -e $ROOM/ran ]]
     assert_theirs
+}
+
+@test "the command in redislock-protocol(7) excludes redislock, and is excluded by it" {
+    local words
+    read -ra words < <(PAGE=redislock-protocol.7 example other-program)
+    hold one nightly-report
+    assert_equal "$(rcli "${words[@]}")" ''
+    let_go_quiet one
+    assert_equal "$(rcli "${words[@]}")" OK
+    run -75 lock nightly-report -- true
 }
 
 @test "a lock without an expiry excludes redislock, which does not add one" {

@@ -3,6 +3,7 @@
 # check-release` runs this suite, which needs root, a mirror and some minutes.
 
 load ../lib/common
+load ../lib/page
 
 setup_file() {
     common_setup_file
@@ -43,7 +44,7 @@ release-notes.md"
 @test "the commands of CONTRIBUTING.md accept the release, and reject changed files" {
     cp -r "$FILE_ROOM/first" "$ROOM/download"
     cd "$ROOM/download"
-    sed -n '/^```sh$/,/^```$/p' "$ROOT/CONTRIBUTING.md" | sed '/^```/d' >"$ROOM/verify"
+    PAGE=CONTRIBUTING.md example_to "$ROOM/verify" verify
     echo "redislock $(<"$FILE_ROOM/key.pub")" >allowed_signers
     run -0 sh -e "$ROOM/verify"
     assert_line_output '^Good "file" signature for redislock '
@@ -52,7 +53,7 @@ release-notes.md"
     run -1 sh -e "$ROOM/verify"
     assert_line_output '^release-notes.md: FAILED$'
     echo >>SHA256SUMS
-    run -255 sh -e "$ROOM/verify"
+    run -255 sh "$ROOM/verify"
 }
 
 @test "the static programs run, and the bill of materials names their libraries" {
