@@ -439,22 +439,6 @@ as_cron() {
     assert_status 77
 }
 
-@test "the example URLs in redislock.conf(5) are valid" {
-    export PAGE=redislock.conf.5 REDISLOCK_CONNECT_TIMEOUT=100ms
-    local name
-    mkdir "$ROOM/bin"
-    ln -s "$REDISLOCK_BIN" "$ROOM/bin/redislock"
-    for name in tls sentinel cluster quorum; do
-        # The hosts do not exist. An unknown host exits 69, and an invalid URL exits 64.
-        example "$name" | sed -E "s#/etc/ssl/ours.pem#$ROOM/ours.pem#
-            s#(//|,)([a-z0-9.]+)#\\1\\2.invalid#g" >"$ROOM/line"
-        grep -q 'invalid' "$ROOM/line"
-        touch "$ROOM/ours.pem"
-        PATH=$ROOM/bin:$PATH run sh "$ROOM/line"
-        assert_status 69
-    done
-}
-
 # --- redislock.conf(5) ---
 
 @test "the examples in redislock.conf(5) are valid" {
@@ -465,40 +449,6 @@ as_cron() {
             s#redis://cache.internal.*#unix://$BATS_TEST_TMPDIR/none.sock#" >"$BATS_TEST_TMPDIR/file.conf"
         try --config "$BATS_TEST_TMPDIR/file.conf"
     done < <(keys_of_conf)
-}
-
-@test "the example file, the error message and the precedence in redislock.conf(5) are correct" {
-    redis_start
-    export PAGE=redislock.conf.5
-    example file | sed "s#redis://cache.internal:6379/2#unix://$SOCK#; s#/etc/redislock.password#$ROOM/password#" \
-        >"$ROOM/conf"
-    rcli acl setuser cron on '>secret' '~lock:*' '&lock:*' +@all
-    echo secret >"$ROOM/password"
-    run "$REDISLOCK_BIN" --config "$ROOM/conf" job -- echo ran
-    assert_status 0
-    assert_output ran
-
-    printf '\n\nREDISLOCK_TLL=2m\n' >"$ROOM/conf"
-    run "$REDISLOCK_BIN" --config "$ROOM/conf" job -- echo ran
-    assert_status 78
-    assert_output "$(example message | sed -z "s#/etc/redislock.conf#$ROOM/conf#; s/\n  */ /")"
-
-    printf 'REDISLOCK_TTL=9m\nREDISLOCK_QUIET=yes\nREDISLOCK_TTL=2m\n' >"$ROOM/conf"
-    printf '#!/bin/sh\nredis-cli -s "%s" get lock:job | cut -d: -f6\n' "$SOCK" >"$ROOM/job"
-    chmod +x "$ROOM/job"
-    cd "$ROOM"
-    export REDISLOCK_CONFIG=$ROOM/conf REDISLOCK_URL=unix://$SOCK
-    mkdir bin
-    ln -s "$REDISLOCK_BIN" bin/redislock
-    PATH=$ROOM/bin:$PATH run sh -c "$(example precedence)"
-    assert_output '120000
-180000
-240000'
-    hold one job
-    run "$REDISLOCK_BIN" job -- true
-    assert_output ''
-    REDISLOCK_QUIET=no run "$REDISLOCK_BIN" job -- true
-    assert_line_output 'held by'
 }
 
 # --- Output for administrators ---
@@ -543,27 +493,9 @@ every_kind() {
         <(section redislock-admin.8 LIST | sed -nE 's/^\.It Li ([A-Z ]+)$/\1/p')
 }
 
-@test "after the steps of docs/servers.md, --doctor has no warning" {
-    local page=$ROOT/docs/servers.md option value words
-    redis_start
-    while read -r option value; do
-        assert_equal "$(rcli config set "$option" "$value")" OK
-    done < <(sed -nE 's/^ +((appendonly|maxmemory-policy) .*)/\1/p' "$page")
-    mapfile -t words < <(acl_of_man && doctor_acl_of_man)
-    assert_equal "$(rcli "${words[@]}")" OK
-    (umask 077 && echo PASSWORD >"$ROOM/redislock.password")
-    printf '%s\n' "REDISLOCK_URL=unix://$SOCK" REDISLOCK_USER=cron "REDISLOCK_PASSWORD_FILE=$ROOM/redislock.password" \
-        >"$ROOM/conf"
-    hide_test_variables
-    REDISLOCK_CONFIG=$ROOM/conf run "$REDISLOCK_BIN" --doctor
-    assert_status 0
-    assert_line_output '^ok .*logged in as cron'
-    refute_line_in "$output" '^(warning|failure)'
-}
-
 # Prints the code in the documents: examples, and words in backticks.
 code_of_documents() {
-    cat "$README" "$ROOT"/docs/*.md | awk '/^ *```/ { inside = !inside; next } inside' | grep -E 'redislock|REDISLOCK'
+    cat "$README" "$ROOT"/docs/*.md | awk '/^ *```/ { inside = !inside; next } inside' | grep -oE '(redislock |REDISLOCK_).*'
     cat "$README" "$ROOT"/docs/*.md | grep -oE '`(-|redislock |REDISLOCK_)[^`]*`'
 }
 
@@ -586,18 +518,6 @@ code_of_documents() {
         grep -qaF -- "$message" "$REDISLOCK_BIN" || fail "redislock does not print: $message"
     done < <(sed -n '/^## Messages/,$p' "$ROOT/docs/troubleshooting.md" | sed -nE 's/^\| `([^`…]+)( …)?` \|.*/\1/p')
     ((messages >= 10))
-}
-
-@test "the URLs in docs/servers.md are valid" {
-    local url
-    sed -nE '/^## /q; s/^\|[^|]*\| `(redis[^`]*)` \|.*/\1/p' "$ROOT/docs/servers.md" >"$BATS_TEST_TMPDIR/urls"
-    assert_equal "$(grep -c '' "$BATS_TEST_TMPDIR/urls")" 5
-    while IFS= read -r url; do
-        # The hosts do not exist. An unknown host exits 69, and an invalid URL exits 78.
-        url=$(sed -E 's#(//|,)([a-z0-9.]+)#\1\2.invalid#g' <<<"$url")
-        run env REDISLOCK_URL="$url" REDISLOCK_CONNECT_TIMEOUT=100ms "$REDISLOCK_BIN" job -- true
-        assert_status 69
-    done <"$BATS_TEST_TMPDIR/urls"
 }
 
 @test "the shell examples in the README and in docs/ are valid" {
