@@ -94,15 +94,15 @@ takes_over() {
 
 @test "a broken host that starts first does not keep a frequent job from running" {
     takes_over send-mail "$(example crontab | command_with send-mail.sh)"
-    takes_over import "$(example crontab | command_with import.sh)"
 }
 
-@test "with the repeated line, a healthy host takes over, and the next repetition does nothing" {
+@test "with the repeated line, a healthy host takes over, and the next repetition keeps the result" {
     local line
     line=$(example repeated.crontab | command_with report.sh)
     takes_over nightly-report "$line"
     HOST=broken run -0 sh -c "$line"
     assert_no_output
+    assert_equal "$(xargs <report.txt)" 'begin end'
 }
 
 @test "only the successful host reports to the health check, and a failed report does not repeat the job" {
@@ -132,6 +132,14 @@ takes_over() {
     [[ ! -s $ROOM/second.out ]]
     run -0 sh -c "$monitor"
     assert_no_output
+}
+
+@test "the check in the morning accepts tonight's success, but not one of the day before" {
+    local line hour within
+    line=$(example jobs.crontab | grep -e --within)
+    read -r _ hour _ <<<"$line"
+    within=${line#*--within }
+    assert_between "${within%%h *}" $((hour - 2)) "$hour" # the job starts at 2:00
 }
 
 @test "with the line for invoices, no host repeats the failed job" {

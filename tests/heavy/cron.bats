@@ -48,13 +48,13 @@ have_ended() {
 
 @test "with --once or --min-hold, only one of two hosts with different clocks runs the job" {
     local program
-    for program in report send-mail import plain; do
+    for program in report send-mail plain; do
         printf '%s\n' '#!/bin/sh' 'hostname >>"ran.${0##*/}"' >"$program.sh"
     done
     chmod +x ./*.sh
     touch ran.plain.sh
-    example_to "$ROOM/crontab" crontab
-    HERE_URL=$URL here "$ROOM/crontab"
+    crontab_of "$(example crontab)"
+    here "$ROOM/crontab"
     printf '0 2 * * * %s\n' "$(record redislock --min-hold 30s -t 10s outcome -- ./job)" \
         'redislock plain -- ./plain.sh' >>"$ROOM/crontab"
     it_is '2027-01-05 01:59:30'
@@ -72,7 +72,6 @@ have_ended() {
     # With --once or --min-hold, one host runs them.
     assert_equal "$(<ran.report.sh)" web-1
     assert_equal "$(<ran.send-mail.sh)" web-1
-    assert_equal "$(<ran.import.sh)" web-1
     assert_equal "$(<ran)" web-1
     assert_equal "$(xargs <statuses)" '0 web-1 75 web-2'
     # The message of the second host names the first one.
@@ -252,12 +251,26 @@ done_before_late_host() {
     assert_equal "$(xargs <statuses)" '0 web-1 0 web-2'
 }
 
+@test "a health check that does not answer does not keep the backup from succeeding" {
+    need curl
+    ln job backup.sh
+    redis_start health --tcp
+    redis_freeze health
+    crontab_of "$(example jobs.crontab | grep curl |
+        sed "s#https://health.example.com#http://127.0.0.1:$(redis_port health)#; s/ -m 10 / -m 1 /") 2>errors"
+    it_is '2027-01-05 02:59:30'
+    host web-1
+    it_is '2027-01-05 03:00:01'
+    wait_until 20000 lock --status --within 1h backup
+    grep -q 'timed out' errors
+}
+
 # --- Mails about a job that always fails ---------------------------------------------------------------
 
 # failing_job: creates the job of redislock-recipes(7), which prints a message and fails. Each mail of cron adds the name
 # of the host to the file `mails`.
 failing_job() {
-    printf '%s\n' '#!/bin/sh' 'hostname >>ran' 'echo "no space left"' 'exit 1' >report.sh
+    printf '%s\n' '#!/bin/sh' 'hostname >>ran' 'echo "no space left" >&2' 'exit 1' >report.sh
     mkdir "$ROOM/sbin"
     printf '%s\n' '#!/bin/sh' "hostname >>$PWD/mails" 'exec cat >/dev/null' >"$ROOM/sbin/sendmail"
     chmod +x report.sh "$ROOM/sbin/sendmail"

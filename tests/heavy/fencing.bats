@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The fencing examples of redislock-recipes(7) with PostgreSQL, SQLite and a file. SIGSTOP suspends the first holder
+# The fencing examples of redislock-recipes(7) with PostgreSQL and a file. SIGSTOP suspends the first holder
 # until its lock has expired and a second holder has written. When the first one continues, its write must be refused.
 
 load ../lib/common
@@ -22,7 +22,7 @@ teardown_file() {
 setup() {
     common_setup
     redis_use main
-    need psql sqlite3 flock
+    need psql flock
     home_make
     at_home
     NAME=job-$BATS_TEST_NUMBER # each test has its own fencing tokens
@@ -83,7 +83,7 @@ late_write() {
     after=$(state_field fence "$NAME")
     ((after > FENCE)) || fail "fence $after after $FENCE"
     wake
-    assert_line_stderr 'refused: (a later holder has written|fencing token [0-9]+ of .* is too old)'
+    assert_line_stderr 'refused: a later holder has written'
     [[ $status != 0 ]] || fail 'the late holder exits 0'
     assert_line_stderr "^redislock: $NAME: (lost the lock|the lock .*lost)"
     assert_equal "$("$2")" 'report of second'
@@ -158,56 +158,6 @@ row_job() {
     assert_equal "$(row_shown)" ''
 }
 
-invoices_shown() {
-    psql -qAtX -c 'SELECT body FROM invoice ORDER BY id DESC LIMIT 1'
-}
-
-balance() {
-    psql -qAtX -c 'SELECT balance FROM account'
-}
-
-transaction_job() {
-    postgres_database
-    example_to tables fence.sql
-    psql -qX -v ON_ERROR_STOP=1 -f tables -c 'CREATE TABLE invoice (id bigserial, body text);
-        CREATE TABLE account (balance int); INSERT INTO account VALUES (100)'
-    example_to job job-transaction
-}
-
-@test "a transaction in PostgreSQL: all late writes of a suspended holder are refused" {
-    transaction_job
-    late_write job invoices_shown
-    assert_equal "$(balance)" 80 # two of three holders have written
-    assert_equal "$(psql -qAtX -c 'SELECT count(*) FROM invoice')" 2
-}
-
-@test "a transaction in PostgreSQL: without the comparison, the late writes succeed" {
-    transaction_job
-    without job 'SELECT fence'
-    lands careless invoices_shown
-    assert_equal "$(balance)" 80
-}
-
-@test "a transaction in PostgreSQL: the next holder waits for one that was suspended after the comparison" {
-    transaction_job
-    sed -i 's/^SELECT fence.*/&\n\\! : >between; until [ -e "go.$WHO.2" ]; do sleep 0.02; done/' job
-    : >go.first
-    : >go.second.2
-    first job
-    wait_until 5000 test -e between
-    pause_holder
-    : >go.second
-    WHO=second spawn second "$REDISLOCK_BIN" -w 10 "$NAME" -- ./job
-    wait_until 10000 postgres_waits
-    assert_equal "$(balance)" 100
-    : >go.first.2
-    wake
-    reap second
-    assert_status 0
-    assert_equal "$(balance)" 80
-    assert_equal "$(invoices_shown)" 'report of second'
-}
-
 # --- A lock in the database ---
 
 summary_shown() {
@@ -221,8 +171,8 @@ locked_job() {
     example_to job job-for-update
 }
 
-# Asserts that the second holder has the lock in Redis, waits for the one in the database, and writes after it was released.
-second_waits() {
+@test "FOR UPDATE: a suspended holder keeps the row locked, and the next one writes after it" {
+    locked_job
     first job
     pause_holder
     : >go.second
@@ -234,11 +184,6 @@ second_waits() {
     reap second
     assert_status 0
     assert_equal "$(summary_shown)" 'report of second'
-}
-
-@test "FOR UPDATE: a suspended holder keeps the row locked, and the next one writes after it" {
-    locked_job
-    second_waits
 }
 
 @test "FOR UPDATE: the server ends the session of a holder that is suspended for too long" {
@@ -254,41 +199,21 @@ second_waits() {
     assert_equal "$(summary_shown)" 'report of second'
 }
 
-@test "an advisory lock in PostgreSQL works like FOR UPDATE" {
+@test "FOR UPDATE: a failure after half of the output keeps the good row" {
     locked_job
-    local lock
-    lock=$(example advisory.sql)
-    sed -i "s/^SELECT name FROM job.*/$lock/" job
-    grep -q pg_advisory_xact_lock job
-    second_waits
+    second job
+    printf '#!/bin/sh\necho half; exit 3\n' >collect.sh
+    second job
+    assert_status 3
+    assert_equal "$(summary_shown)" 'report of second'
 }
 
-# --- SQLite ---
-
-sqlite_shown() {
-    sqlite3 report.db 'SELECT body FROM report'
-}
-
-sqlite_job() {
-    example_to tables report.sqlite
-    sqlite3 report.db <tables
-    example_to job job-sqlite
-}
-
-@test "SQLite: the late write of a suspended holder is refused" {
-    sqlite_job
-    late_write job sqlite_shown
-}
-
-@test "SQLite: without the comparison, the late write succeeds" {
-    sqlite_job
-    without job 'WHERE fence'
-    lands careless sqlite_shown
-}
-
-@test "SQLite: without a fencing token, nothing is written" {
-    sqlite_job
-    no_fence job sqlite_shown
+@test "FOR UPDATE: the job does not run if there is no row to lock" {
+    locked_job
+    psql -qX -c 'DELETE FROM job'
+    second job
+    assert_status 3
+    [[ ! -e at.second ]]
 }
 
 # --- A file ---
@@ -316,4 +241,21 @@ file_shown() {
     second job
     assert_status 1
     assert_equal "$(file_shown)" ''
+}
+
+@test "a file: nothing is written if the stored fencing token cannot be read" {
+    example_to job job-file
+    mkdir report.csv.fence # not even root can read this
+    second job
+    assert_status 1
+    assert_equal "$(file_shown)" ''
+}
+
+@test "the line that runs a job passes it a fencing token, and stops it if it hangs" {
+    example_to job job-file
+    : >go.first
+    WHO=first run -0 sh -c "$(example fenced)"
+    assert_equal "$(<report.csv.fence)" "$(state_field fence nightly-report)"
+    WHO=stuck run -124 sh -c "$(example fenced | sed 's/--max-runtime 1h/--max-runtime 200ms/')"
+    assert_equal "$(file_shown)" 'report of first'
 }

@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # The tables of "MOVING OVER" in redislock-recipes(7). Each redislock command must run the job, wait or give up as the
-# page says. The commands of flock(1) and etcdctl run, too, and must do the same. consul, redis-setlock and cronlock
-# are not in Debian or on npm, so only the redislock commands run. Their own behaviour is taken from their source code.
+# page says. The commands of flock(1) and etcdctl run, too, and must do the same.
 
 load ../lib/common
 load ../lib/locks
@@ -34,10 +33,7 @@ pairs() {
 # ends LINE [SECONDS]: runs a command and sets OUTCOME to its status, followed by ", with a message" if it printed a message,
 # or to "waits" if it is still running after SECONDS. A wait of ten seconds is shortened.
 ends() {
-    local line=${1//-w 10s/-w 0.3s}
-    line=${line//-w 10 /-w 0.3 }
-    line=${line//redis:\/\/cache.internal:6379/unix:\/\/$SOCK}
-    line=${line//redis:\/\/cache.internal/unix:\/\/$SOCK}
+    local line=${1//-w 10 /-w 0.3 }
     run --separate-stderr timeout "${2:-2}" sh -c "${line//\/run\/lock\/report/$ROOM/report.lock}"
     OUTCOME=$status${stderr:+, with a message}
     [[ $status != 124 ]] || OUTCOME=waits
@@ -49,7 +45,6 @@ free() {
     ends "$1" 20
     assert_equal "$OUTCOME" "${2:-3}"
     assert_equal "$(cat ran.report.sh)" ran
-    rcli del lock:report >/dev/null # from --min-hold
 }
 
 # keeps_out LINE OUTCOME [SECONDS]: asserts that the command ends with OUTCOME and does not run the job.
@@ -58,33 +53,6 @@ keeps_out() {
     ends "$1" "${3:-20}"
     [[ ! -e ran.report.sh ]] || fail "it ran: $1"
     assert_equal "$OUTCOME" "$2"
-}
-
-# ours OUTCOME...: asserts that each redislock command runs the job, and has its OUTCOME while the lock is held.
-ours() {
-    local number=0 outcome limit # not i, which `run` changes
-    assert_equal "$#" "${#OURS[@]}"
-    for outcome; do
-        [[ $outcome == removes ]] || free "${OURS[number]}"
-        if [[ ${OURS[number]} == *' -S 3 '* ]]; then
-            hold one -S 3 report
-            hold two -S 3 report
-            free "${OURS[number]}"
-            hold three -S 3 report
-        else
-            hold one report
-        fi
-        limit=20
-        [[ $outcome != waits ]] || limit=0.9
-        keeps_out "${OURS[number]}" "${outcome/removes/0}" "$limit"
-        if [[ $outcome == removes ]]; then
-            assert_no_key lock:report
-        else
-            let_go one
-        fi
-        [[ ${OURS[number]} != *' -S 3 '* ]] || { let_go two && let_go three; }
-        number=$((number + 1))
-    done
 }
 
 @test "each flock command and its replacement do the same, whether the lock is free or held" {
@@ -107,6 +75,15 @@ ours() {
     # The shared commands also run while another shared holder runs.
     hold holder -s report
     free "$(printf '%s\n' "${OURS[@]}" | grep -- ' -s ')"
+}
+
+@test "the replacement of flock runs a short job on each host in turn, unless it has --once" {
+    pairs from-flock flock
+    free "${OURS[1]}"
+    free "${OURS[1]}"
+    sed -i 's/^exit 3/exit 0/' report.sh
+    free "${OURS[1]/redislock/redislock --once 6h}" 0
+    keeps_out "${OURS[1]/redislock/redislock --once 6h}" 0
 }
 
 @test "flock in a script and its replacement lock the rest of the script, or end it with 1" {
@@ -223,28 +200,6 @@ runs_twice() {
     assert_status 143
     rm wait.report.sh
     reap theirs
-}
-
-# --- Programs that are not installed ---
-
-@test "the replacements for consul lock and cronlock run, wait and give up as the page says" {
-    pairs from-consul 'consul lock'
-    ours waits waits '75, with a message' waits
-    pairs from-cronlock cronlock
-    ours 200 200 200 removes
-}
-
-@test "the replacements for redis-setlock work as the page says, and its lock excludes them" {
-    pairs from-redis-setlock redis-setlock
-    ours waits 0 '75, with a message' 0
-    # redis-setlock uses SET key token EX NX.
-    local line
-    for line in "${THEIRS[@]}"; do
-        [[ $line == *' lock:report '* ]] || fail "another key: $line"
-    done
-    assert_equal "$(rcli set "$(lock_key report)" 123 EX 60 NX)" OK
-    keeps_out "${OURS[2]}" '75, with a message'
-    assert_line_stderr 'held by another program'
 }
 
 @test "the formatted page contains the examples as they are run" {

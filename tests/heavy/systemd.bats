@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Runs the units of redislock-recipes(7) with systemd, in a separate manager with its own namespaces and control
-# groups. Only the paths and the address of the server are replaced.
+# groups. Only the paths, the user and the group are replaced. The configuration file is that of a host in docs/setup.md.
 
 load ../lib/common
 load ../lib/locks
@@ -12,9 +12,11 @@ setup_file() {
     rcli acl setuser cron on '>secret' '~lock:*' '&lock:*' +@all
     mkdir "$ROOM/units" "$ROOM/bin"
     export UNITS=$ROOM/units GROUP_NAME=redislock-test.$$.$RANDOM
-    ln -s "$REDISLOCK_BIN" "$ROOM/bin/redislock"
+    cp "$REDISLOCK_BIN" "$ROOM/bin/redislock"
     echo secret >"$ROOM/password"
-    chmod 600 "$ROOM/password"
+    chmod 640 "$ROOM/password"
+    printf '%s\n' "REDISLOCK_URL=redis://127.0.0.1:$(redis_port)" REDISLOCK_USER=cron >"$ROOM/server.conf"
+    echo "REDISLOCK_PASSWORD_FILE=$ROOM/password" | cat "$ROOM/server.conf" - >"$ROOM/redislock.conf"
     manager_start
 }
 
@@ -34,6 +36,9 @@ manager_start() {
     export MANAGER=
     [[ $(id -u) == 0 && -x /lib/systemd/systemd ]] || return 0
     : >"$ROOM/console"
+    # The jobs run as the user daemon.
+    chgrp daemon "$ROOM/password"
+    chmod o+x "$BATS_RUN_TMPDIR" "$ROOM"
     spawn inside unshare --mount --pid --fork --kill-child --mount-proc bash -c '
         set -e
         for folder in /sys/fs/cgroup/systemd /sys/fs/cgroup/unified /sys/fs/cgroup; do
@@ -46,7 +51,7 @@ manager_start() {
         mount --make-shared /run # as on a booted host, because credentials are mounted there
         mkdir -p /run/systemd/system /run/user/0
         env -i PATH=/usr/bin:/bin HOME="$ROOM" XDG_RUNTIME_DIR=/run/user/0 SYSTEMD_LOG_LEVEL=info \
-            SYSTEMD_UNIT_PATH="$UNITS" REDISLOCKTEST_ROOM="$ROOM" \
+            SYSTEMD_UNIT_PATH="$UNITS" REDISLOCKTEST_ROOM="$ROOM" REDISLOCK_CONFIG="$ROOM/redislock.conf" \
             /lib/systemd/systemd --user --unit=basic.target &
         wait'
     printf '[Unit]\nDescription=Nothing\n' >"$UNITS/basic.target"
@@ -73,6 +78,8 @@ setup() {
     HOME_DIR=$ROOM/home
     mkdir "$HOME_DIR"
     [[ -n $MANAGER ]] || skip_or_fail "no systemd can be started here: $(cat "$FILE_ROOM/inside.err")"
+    chmod o+x "$ROOM"
+    chown daemon "$HOME_DIR"
     unit nightly-report.service
     unit nightly-report.timer
     # There is no journal for this manager.
@@ -105,8 +112,8 @@ unit() {
     [[ -n $file ]] || fail "$1 does not contain its path"
     mkdir -p "$(dirname "$UNITS/$file")"
     example_to "$UNITS/$file" "$1"
-    HERE_URL=redis://cron@127.0.0.1:$(redis_port) ROOM=$FILE_ROOM here "$UNITS/$file"
-    sed -i "s#/etc/redislock.password#$FILE_ROOM/password#" "$UNITS/$file"
+    ROOM=$FILE_ROOM here "$UNITS/$file"
+    sed -i "s#cd /run#cd $HOME_DIR#; s/^User=deploy/User=daemon/; s/^Group=redislock/Group=daemon/" "$UNITS/$file"
 }
 
 # change REGEX REPLACEMENT: changes a line of the service.
@@ -142,17 +149,25 @@ ended() {
     rm "$UNITS/leader.service"
 }
 
-@test "the service logs in with its credential, runs its job with the lock, and releases the lock" {
+@test "the service logs in with the configuration file, runs its job with the lock as its user, and releases the lock" {
     started
     assert_equal "$(cat "$HOME_DIR/ran")" "$HOME_DIR"
     assert_equal "$(holder_field command lock:nightly-report)" report.sh
     rcli client list | grep -q ' user=cron ' || fail "$(rcli client list)"
+    assert_equal "$(stat -c %U "$HOME_DIR/ran")" daemon
     run strings -a "/proc/$(holder_pid)/environ"
     [[ $output != *secret* ]]
     : >"$HOME_DIR/end"
     ended
     is Result success
     assert_no_key lock:nightly-report
+}
+
+@test "a service without a password file logs in with its credential" {
+    change '^KillMode=.*' "&\nEnvironment=REDISLOCK_CONFIG=$FILE_ROOM/server.conf"
+    change '^KillMode=.*' "&\nLoadCredential=redislock-password:$FILE_ROOM/password"
+    started
+    rcli client list | grep -q ' user=cron ' || fail "$(rcli client list)"
 }
 
 # Prints the PID of the job outside of the namespace.
@@ -169,7 +184,7 @@ holder_pid() {
 }
 
 @test "a server that does not answer is a failure of the service" {
-    change 'REDISLOCK_URL=[^ ]*' 'REDISLOCK_URL=unix:///nowhere REDISLOCK_CONNECT_TIMEOUT=50ms'
+    change '^KillMode=.*' '&\nEnvironment=REDISLOCK_URL=unix:///nowhere REDISLOCK_CONNECT_TIMEOUT=50ms'
     run sd start nightly-report.service
     assert_status 1
     is ExecMainStatus 69
@@ -206,33 +221,91 @@ holder_pid() {
     rcli del lock:nightly-report
 }
 
-@test "with --attempts, systemd restarts a failed job until no attempt is left" {
-    unit attempts.conf
-    sed -i 's/^RestartSec=.*/RestartSec=100ms/' "$UNITS/nightly-report.service.d/attempts.conf"
-    printf '%s\n' '#!/bin/sh' 'echo failed >>ran' 'exit 1' >"$HOME_DIR/report.sh"
-    sd daemon-reload
-    started
-    wait_until 30000 fails_without_delay
-    assert_equal "$(wc -l <"$HOME_DIR/ran")" 3
-    assert_equal "$(sd show -P ExecMainStatus nightly-report.service)" 75
-    assert_equal "$(sd show -P NRestarts nightly-report.service)" 3
+# run_script NAME: lets the service run this script of the page instead of redislock.
+run_script() {
+    example_to "$HOME_DIR/script" "$1"
+    printf '#!/bin/sh\n' >"$HOME_DIR/collect.sh"
+    chmod +x "$HOME_DIR/collect.sh"
+    ln "$HOME_DIR/report.sh" "$HOME_DIR/publish.sh"
+    change '^ExecStart=.*' "Environment=PATH=$FILE_ROOM/bin:/usr/bin:/bin\nExecStart=$HOME_DIR/script"
 }
 
-# Ends the minute for which the lock stays held after a failure. Succeeds if the service has failed; for wait_until.
-fails_without_delay() {
-    [[ $(holder_field kind lock:nightly-report) != residue ]] || lock --unlock --force nightly-report
-    is ActiveState failed
+@test "with KillMode=mixed, systemd kills a slow background process of --attach, and the lock stays held" {
+    run_script attach
+    started
+    pgrep --ns "$MANAGER" --nslist pid -u daemon redislock | xargs kill -STOP
+    : >"$HOME_DIR/end"
+    ended
+    assert_between "$(rcli pttl lock:export)" 1 60000
+}
+
+@test "with the default KillMode, a script with --attach keeps its lock while it cleans up after a stop" {
+    run_script attach
+    sed -i '2a trap : TERM' "$HOME_DIR/script"
+    change '^KillMode=.*' ''
+    started
+    sd stop --no-block nightly-report.service
+    wait_until 20000 test -s "$HOME_DIR/terms"
+    run -75 lock -w 0.5 export -- true
+    : >"$HOME_DIR/end"
+    ended
+    assert_no_key lock:export
+}
+
+@test "with the default KillMode, the lock of a script with --attach is released" {
+    run_script attach
+    change '^KillMode=.*' ''
+    started
+    assert_key lock:export
+    : >"$HOME_DIR/end"
+    ended
+    is Result success
+    assert_no_key lock:export
+}
+
+@test "with KillMode=mixed, the lock of a script that lets redislock run it is released" {
+    run_script restart
+    started
+    assert_key lock:export
+    : >"$HOME_DIR/end"
+    ended
+    is Result success
+    assert_no_key lock:export
+}
+
+# leader LINE...: installs leader.service, with these lines as leader.sh.
+leader() {
+    unit leader.service
+    printf '%s\n' '#!/bin/sh' "cd '$HOME_DIR'" "$@" >"$HOME_DIR/leader.sh"
+    chmod +x "$HOME_DIR/leader.sh"
+    sd daemon-reload
+}
+
+@test "systemd starts a failed leader so slowly that it never gives up" {
+    leader 'echo failed >>ran' 'exit 1'
+    sd start leader.service
+    wait_until 20000 is NRestarts 1 leader.service
+    local delay interval
+    delay=$(sd show -P RestartUSec leader.service)
+    interval=$(sd show -P StartLimitIntervalUSec leader.service)
+    ((${delay%s} * $(sd show -P StartLimitBurst leader.service) > ${interval%s}))
+}
+
+@test "a stop lets a leader clean up that would report its MAINPID, and releases the lock" {
+    leader '[ -z "$NOTIFY_SOCKET" ] || systemd-notify --ready --pid=$$' 'trap "sleep 0.3; : >cleaned; exit" TERM' \
+        ': >begun' 'while :; do sleep 0.05; done'
+    sd start leader.service
+    wait_until 20000 test -e "$HOME_DIR/begun"
+    sd stop leader.service
+    [[ -e $HOME_DIR/cleaned ]]
+    assert_no_key lock:leader
 }
 
 # Starts leader.service with gunicorn, while the job `first` holds its lock.
 start_standby() {
     need gunicorn
-    unit leader.service
-    printf '%s\n' '#!/bin/sh' "cd '$HOME_DIR'" \
-        'exec gunicorn --bind unix:web wsgiref.simple_server:demo_app 2>>log' >"$HOME_DIR/leader.sh"
-    chmod +x "$HOME_DIR/leader.sh"
+    leader 'exec gunicorn --bind unix:web wsgiref.simple_server:demo_app 2>>log'
     hold first leader
-    sd daemon-reload
     sd start --no-block leader.service
     wait_until 20000 queue_length_is leader 1
 }
@@ -247,15 +320,6 @@ start_standby() {
     is NRestarts 0 leader.service
 }
 
-@test "a leader of the type notify is active when its service is ready" {
-    unit notify.conf
-    start_standby
-    is ActiveState activating leader.service
-    is TimeoutStartUSec infinity leader.service
-    let_go first
-    wait_until 30000 is ActiveState active leader.service
-}
-
 @test "the timer starts the service at two o'clock" {
     is ActiveState active nightly-report.timer
     is Triggers nightly-report.service nightly-report.timer
@@ -265,7 +329,6 @@ start_standby() {
 @test "the timer for short-lived passwords writes a token at once, which only a group can read" {
     unit redislock-token.service
     unit redislock-token.timer
-    sed -i "s#cd /run#cd $HOME_DIR#; s/^Group=redislock/Group=daemon/" "$UNITS/redislock-token.service"
     printf '%s\n' '#!/bin/sh' 'echo secret' >"$HOME_DIR/print-token.sh"
     chmod +x "$HOME_DIR/print-token.sh"
     sd daemon-reload
@@ -275,4 +338,15 @@ start_standby() {
     sd stop redislock-token.timer
     assert_equal "$(stat -c '%a %G' "$HOME_DIR/redislock.token")" '640 daemon'
     lock --user cron --password-file "$HOME_DIR/redislock.token" job -- true
+}
+
+@test "a tool that hangs does not keep the next token from being written" {
+    unit redislock-token.service
+    sed -i 's/^TimeoutStartSec=.*/TimeoutStartSec=1s/' "$UNITS/redislock-token.service"
+    printf '%s\n' '#!/bin/sh' '[ -e hung ] || { : >hung; sleep 99; }' 'echo secret' >"$HOME_DIR/print-token.sh"
+    chmod +x "$HOME_DIR/print-token.sh"
+    sd daemon-reload
+    run -1 sd start redislock-token.service
+    sd start redislock-token.service
+    assert_equal "$(<"$HOME_DIR/redislock.token")" secret
 }
