@@ -41,7 +41,7 @@ class Injector:
         point = name = self._number(site, name) if request else name
         if request and self.reached and (site, point) not in self._plan:
             point = self._number(site, "+")
-        fault = self._plan.get((site, point), "")
+        fault = self._plan.get((site, point), "") if self._stage.allows_faults else ""
         self.trace.append(self._point_now(site, name, fault))
         if fault in EVENTS:
             self._stage.spawn(self._apply_event(len(self.trace) - 1, request))

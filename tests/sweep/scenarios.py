@@ -109,10 +109,13 @@ async def newcomer(stage: Stage, options: str) -> None:
 
 
 async def woken(stage: Stage, options: str) -> None:
-    """The holder must listen again after a fault, so that a new run can wake it after a flush."""
+    """The holder must listen again after the faults, so that a new run can wake it after a flush. A later fault would
+    disconnect it, and then the faster of the two runs gets the lock."""
     tested = await stage.start(TESTED, options)
     await stage.until_holders_listen()
     await stage.moment("job")
+    await tested.until("extended", times=tested.events.count("extended") + 1)  # meets the second fault of a pair
+    await stage.end_faults()
     await stage.until_holders_listen()
     await stage.ask_all("FLUSHALL")
     await stage.run("other")
@@ -220,8 +223,8 @@ SCENARIOS = {
     "silent-holder": Scenario(behind_silent_holder, WAIT, {"tested": RAN, "other": RAN, "next": RAN},
                               seconds=RENEWAL_S, faults=LOSE_LOCK, points=["acquire2", "queue"]),
     "newcomer": Scenario(newcomer, "", {"tested": RAN, "other": HELD, "next": RAN}, faults=LOSE_RECORD, points=["job"]),
-    "woken": Scenario(woken, "", RESTORED, seconds=1 + RENEWAL_S, faults=set(FAULTS) - {"term"}, points=["job"]),
-    "woken-shared": Scenario(woken_with_partner, "-s", {**RESTORED, "partner": RAN}, seconds=1 + RENEWAL_S,
+    "woken": Scenario(woken, "", RESTORED, seconds=1 + 2 * RENEWAL_S, faults=set(FAULTS) - {"term"}, points=["job"]),
+    "woken-shared": Scenario(woken_with_partner, "-s", {**RESTORED, "partner": RAN}, seconds=1 + 2 * RENEWAL_S,
                              faults=set(FAULTS) - {"term", "snapshot"}, points=["job"]),
     "waking": Scenario(waking, "", {"tested": HELD, "other": RAN, "next": RAN}, seconds=1 + RENEWAL_S,
                        points=["acquire1", "acquire2"]),

@@ -28,6 +28,7 @@ class Stage:
         self.runs: dict[str, Run] = {}  # by host
         self.fences: list[int] = []  # in the order in which the jobs have started
         self.has_overlap = False
+        self.allows_faults = True
         self.snapshots: dict[Site, bytes] = {}
         self.server_is_down = asyncio.Event()
         # Gets the index of a site, the name of a script or moment, and the request. Returns true if it has a fault.
@@ -142,6 +143,11 @@ class Stage:
             await self.settle()
             await asyncio.sleep(1.5)
             await self.settle()  # the second fault of a pair must happen in the phase in which it began
+
+    async def end_faults(self) -> None:
+        """Drops a fault whose turn has not come yet, and waits until the others are over."""
+        self.allows_faults = False
+        await self.recover()
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._tasks.append(asyncio.create_task(work))
