@@ -175,3 +175,36 @@ continue_attempts() {
     both_ways 0.3.0+ continue_attempts
     REDISLOCK_URL=$URLS both_ways 0.3.0+ continue_attempts
 }
+
+continue_marks() {
+    run -127 "$A" --once 1h job ./missing
+    run -0 "$A" --once 1h job -c 'trap "exit 0" TERM; kill $PPID; while :; do sleep 0.1; done'
+    "$A" --unlock --force job # ends the delay after a failure
+    run -137 "$A" job -c 'kill -KILL $PPID'
+    "$A" --unlock --force job
+    assert_read_whole
+    "$B" job true
+    assert_read_whole
+    assert_record "$A" '.history | map(.mark)' '[null,"unlocked","uncounted","unstarted"]'
+}
+
+@test "another version continues a history with marks" {
+    both_ways 0.4.0+ continue_marks
+}
+
+read_refusals() {
+    attempt "$A" 1 false
+    attempt "$A" 1 false
+    attempt "$A" 75 true
+    assert_read_whole
+    assert_record "$B" .once.request.refusal '"exhausted"'
+    "$B" --reset job
+    "$B" --pause 1h job
+    attempt "$A" 75 true
+    assert_read_whole
+    assert_record "$B" .once.request.refusal '"paused"'
+}
+
+@test "another version reads why a request was refused, and resets the attempts" {
+    both_ways 0.4.0+ read_refusals
+}

@@ -199,6 +199,17 @@ END
 END
 }
 
+@test "--reset, --forward, marks and refusals work as in each release that has them" {
+    assert_compatible <<'END'
+0.4.0+ 0   redislock --once 1h j true; redislock --reset j >/dev/null; json --status j; redislock --once 1h j echo again
+0.4.0+ 75  acquire; redislock --reset j >/dev/null
+0.4.0+ 7   events --forward command j -c 'trap "exit 7" TERM; kill $PPID; while :; do sleep 0.1; done'
+0.4.0+ 0   redislock j true; redislock j ./missing; labels; metrics; json --status j
+0.4.0+ 75  redislock --once 1h j -c 'trap exit TERM; kill $PPID; while :; do sleep 0.1; done'; labels; json --status j
+0.4.0+ 75  redislock --pause 1h j >/dev/null; redislock --once 1h j true; labels; json --status j
+END
+}
+
 @test "lines of 0.1.0 that 0.2.0 refused work again" {
     assert_compatible <<'END'
 !0.2.0 0   acquire -E 0

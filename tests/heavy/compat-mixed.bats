@@ -146,6 +146,24 @@ resume_waiter() {
     done
 }
 
+restore_together() {
+    local one two
+    REDISLOCK_BIN=$A hold one -S 2 job
+    REDISLOCK_BIN=$B hold two -S 2 job
+    await_listeners 2
+    rcli flushall
+    run -75 "$A" -S 2 job true
+    wait_until 10000 holders_are job 2
+    let_go one
+    assert_status 0
+    let_go two
+    assert_status 0
+}
+
+@test "a new run wakes slot holders of both versions, which restore their slots" {
+    both_ways 0.4.0+ restore_together
+}
+
 @test "restored slot holders do not return after the --unlock of a release" {
     local release name
     for release in $(releases_matching all); do
