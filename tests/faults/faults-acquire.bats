@@ -159,6 +159,8 @@ CUT_STEP=${CUT_STEP:-13}
     reap job
     assert_status 143
     wait_until 5000 tombstone_exists
+    # TCP still delivers a request after a minute.
+    assert_between "$(rcli pttl "$(rcli keys '*:cancelled:*')")" 90000 120000
     local before
     before=$(calls evalsha)
     proxy_do pass # now the server receives the acquisition

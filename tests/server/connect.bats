@@ -156,19 +156,22 @@ refute_in() {
 }
 
 @test "if the server's password changes while the command runs, redislock reads the password file again" {
-    redis_start rotating --requirepass first
-    printf 'first\n' >"$ROOM/password"
+    local old='Winter 2026' new
+    redis_start rotating --requirepass "$old"
     redis_use rotating
-    hold job -v -t 2s --password-file "$ROOM/password" job
-    wait_for_line "$ROOM/job.err" 'renewed the lock'
-    printf 'second\n' >"$ROOM/password"
-    printf 'auth first\nconfig set requirepass second\nclient kill user default skipme yes\n' |
-        rcli >/dev/null
-    wait_until 10000 renewed job $(($(renewals job) + 3))
+    echo "$old" >"$ROOM/password"
+    hold job -v -t "$(lease 3000)" --password-file "$ROOM/password" job
+    # People extend a password, shorten it, count up, or change the case of a letter.
+    for new in 'Winter 2026!' 'Winter 2026' 'Winter 2027' 'winter 2027'; do
+        echo "$new" >"$ROOM/password"
+        printf 'auth "%s"\nconfig set requirepass "%s"\nclient kill user default skipme yes\n' "$old" "$new" | rcli >/dev/null
+        wait_until 10000 renewed job $(($(renewals job) + 2))
+        old=$new
+    done
     let_go job
     assert_status 0
-    refute_line_stderr 'second|lost|cannot release'
-    assert_equal "$(REDISCLI_AUTH=second rcli exists lock:job)" 0
+    refute_line_stderr 'inter 202|lost|cannot release'
+    assert_equal "$(REDISCLI_AUTH=$new rcli exists lock:job)" 0
 }
 
 # --- Visible passwords ---

@@ -12,6 +12,10 @@ setup_file() {
     mkdir -p "$CERTS/twin"
     authority ca
     authority stranger
+    authority public
+    local public
+    public=$(openssl x509 -text -in "$CERTS/public.crt")
+    for _ in {1..150}; do echo "$public"; done >"$CERTS/others.pem"
     CERTS=$CERTS/twin authority ca # the same name with another key
     certificate middle ca $'DNS:middle\nbasicConstraints=CA:true'
     certificate good ca IP:127.0.0.1
@@ -30,13 +34,13 @@ setup() {
     cd "$CERTS" || return
 }
 
-# system_has IN_DIRECTORY IN_BUNDLE: puts one certificate into each.
+# system_has IN_DIRECTORY IN_BUNDLE: puts one certificate into each. In the bundle, it follows 150 others, as on a real system.
 system_has() {
     rm -rf "$ROOM/system"
     mkdir -p "$ROOM/system/certs"
     cp "$1" "$ROOM/system/certs"
     openssl rehash "$ROOM/system/certs"
-    cat "$2" >"$ROOM/system/cert.pem"
+    cat "$CERTS/others.pem" "$2" >"$ROOM/system/cert.pem"
 }
 
 # exits STATUS SERVER [OPTION]...

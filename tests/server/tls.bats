@@ -276,6 +276,18 @@ listens() {
     done
 }
 
+@test "certificate files may have several authorities, comments, CR LF, the key first, and blanks in their names" {
+    local trusted="$ROOM/Company Roots (2026).pem" own="$ROOM/web-1.example.org key+cert.pem"
+    tls_start strict good --tls-auth-clients yes
+    PORT=$(tls_port strict)
+    { openssl x509 -text -in "$CERTS/stranger.crt" && echo '# Issuing CA' && cat "$CERTS/ca.crt"; } | sed 's/$/\r/' >"$trusted"
+    # openssl pkcs12 writes such attributes, and some programs omit the last line end.
+    printf 'Bag Attributes\n    friendlyName: web-1\n%s' "$(cat "$CERTS"/{client.key,client.crt,ca.crt})" >"$own"
+    run --separate-stderr secure --cacert "$trusted" --cert "$own" job -- echo ran
+    assert_output ran
+    assert_no_stderr
+}
+
 @test "a key with a passphrase is refused" {
     openssl pkey -aes256 -passout pass:phrase -in "$CERTS/client.key" -out "$ROOM/locked.key" 2>/dev/null
     refused_for "the key .*locked.key has a pass phrase" --cert "$CERTS/client.crt" --key "$ROOM/locked.key"

@@ -99,6 +99,14 @@ for time in NOW - 500, NOW:
         send=acquire(US, once=HOUR, age=500), reply=held(OTHER),
         then=written(request=US.requested(NOW - 500), request_result="held"))
 
+WEB = US.but(host="web-1.example.org")
+
+row("a host with a hyphen and dots replaces its own line, and not that of a similar name",
+    given=held_by(OTHER) | data(hosts=lines(f"{FIRST}:web-1-example-org", f"{FIRST}:{WEB.host}")),
+    send=acquire(WEB, once=HOUR), reply=held(OTHER),
+    then=written(request=WEB.requested(NOW), request_result="held")
+    | data(hosts=lines(f"{FIRST}:web-1-example-org", f"{NOW}:{WEB.host}")))
+
 HOSTS = [f"{FIRST}:web{number}" for number in range(20)]
 
 row("the 21st host replaces the oldest one",
