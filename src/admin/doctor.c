@@ -11,6 +11,7 @@
 #include "admin/doctor/cluster.h"
 #include "admin/doctor/locks.h"
 #include "admin/doctor/server.h"
+#include "cli/config.h"
 #include "cli/warnings.h"
 #include "command/session.h"
 #include "lock/keys.h"
@@ -46,14 +47,18 @@ static void make_test_lock(struct test_lock *test, const struct examination *exa
     test->settings.min_hold_ms = 0;
 }
 
-/* Examines `server`, to which `url` leads for the two hash slots. */
+/* Examines `server`, which was opened with `settings` and stores the two hash slots. */
 static void examine_primary(struct examination *examination, struct server *server,
-                            const struct url *url, int hash_slot, int other_hash_slot)
+                            const struct server_settings *settings, int hash_slot,
+                            int other_hash_slot)
 {
+    /* a job reaches a node through the URL of its cluster */
+    const struct url *url = settings->named_by_server ? settings->url->origin : settings->url;
     struct doctor *doctor = &examination->doctor;
     struct test_lock test;
     make_test_lock(&test, examination, url, hash_slot);
     doctor_server_examine(doctor, server, url);
+    doctor_server_examine_access(doctor, settings, test.key);
     bool has_clock = doctor_server_examine_clock(doctor, server, test.key);
     if (!examination->has_lease || !doctor_locks_try(doctor, &test.settings, "an exclusive lock"))
         return;
@@ -89,13 +94,14 @@ static void examine_node(struct examination *examination, const struct url *clus
     settings.named_by_server = true;
     struct server *server = connect_to(&examination->doctor, &settings);
     if (server != NULL)
-        examine_primary(examination, server, cluster, primary->hash_slot, primary->hash_slot);
+        examine_primary(examination, server, &settings, primary->hash_slot, primary->hash_slot);
     server_close(server);
 }
 
 static void examine_primaries(struct examination *examination, struct server *server,
-                              const struct url *url)
+                              const struct server_settings *settings)
 {
+    const struct url *url = settings->url;
     struct doctor *doctor = &examination->doctor;
     struct doctor_primary *primaries = calloc(SERVER_MASTERS_MAX, sizeof(*primaries));
     if (primaries == NULL) {
@@ -106,7 +112,7 @@ static void examine_primaries(struct examination *examination, struct server *se
     /* A single primary does not redirect, so it works even if it announces a wrong address. */
     if (count <= 1) {
         /* a cluster that refuses our questions shows itself by redirecting one of these slots */
-        examine_primary(examination, server, url, 0, HASH_SLOTS - 1);
+        examine_primary(examination, server, settings, 0, HASH_SLOTS - 1);
     } else if (!server_may_redirect(server)) {
         doctor_fail_request(
             doctor, FAILURE_IS_CLUSTER,
@@ -158,7 +164,23 @@ static void check_password_file(const char *path)
 {
     struct stat file;
     if (path != NULL && stat(path, &file) == 0 && (file.st_mode & S_IROTH) != 0)
-        doctor_warn("all users can read the password in '%s': remove their permission", path);
+        doctor_warn("all users can read the password in '%s': give the file to a group of the "
+                    "jobs' users (chgrp), and then use chmod 640",
+                    path);
+}
+
+/* --doctor does not accept --once, so cli/config has not refused this combination. */
+static void check_once_is_possible(const struct config *config)
+{
+    enum option_id id = config->shared ? OPTION_SHARED : OPTION_SLOTS;
+    if ((!config->shared && config->slots == 0) || config->from[id].source == SOURCE_COMMAND_LINE)
+        return;
+    char storage[1024];
+    struct text origin = TEXT_OVER(storage);
+    config_add_origin(&origin, config, id);
+    doctor_warn("every job with --once exits with 64, because it cannot be used with --%s%s; "
+                "remove this setting, and add the option to the jobs that need it",
+                options[id].name, origin.at);
 }
 
 /* What a job only prints with --verbose is a warning here, too. */
@@ -182,6 +204,7 @@ static void examine_settings(const struct config *config)
     }
     warnings_print(config, warn_about_input);
     check_password_file(config->password_file);
+    check_once_is_possible(config);
 }
 
 int command_doctor(const struct config *config)
@@ -193,7 +216,7 @@ int command_doctor(const struct config *config)
         const struct server_settings settings = session_server(config, &config->servers[i]);
         struct server *server = connect_to(&examination.doctor, &settings);
         if (server != NULL)
-            examine_primaries(&examination, server, settings.url);
+            examine_primaries(&examination, server, &settings);
         server_close(server);
     }
     if (config->server_count > 1)

@@ -115,7 +115,7 @@ static int confirm_holders(struct inspection *inspection)
     if (is_comparable(state))
         return confirm(inspection);
     log_error("--unlock cannot remove this lock, because its value is too long; if nobody needs "
-              "the lock, delete the key with redis-cli");
+              "the lock, delete the key with redis-cli, on the same server and database");
     return STATUS_NONSENSE;
 }
 

@@ -21,6 +21,7 @@ static const struct failure_info table[FAILURE_COUNT] = {
     [FAILURE_DENIED] = {false, STATUS_DENIED, "check --user, --password-file and the server's ACL"},
     [FAILURE_NO_PASSWORD] = {false, STATUS_DENIED,
                              "use --password-file, and --user for an ACL user"},
+    [FAILURE_PROTECTED_MODE] = {false, STATUS_DENIED, ADVICE_OWN_SERVER},
     [FAILURE_SENTINEL_LOGIN] = {false, STATUS_DENIED,
                                 "check --sentinel-user and --sentinel-password-file"},
     [FAILURE_LOGIN_EXPIRED] = {false, STATUS_DENIED, NULL}, /* its reason ends with the advice */

@@ -91,6 +91,9 @@ enum failure {
     FAILURE_COUNT
 };
 
+/* The advice if a remedy would change the server, which other programs may use too. */
+#define ADVICE_OWN_SERVER "give redislock a server of its own (docs/setup.md)"
+
 struct failure_info {
     bool is_temporary; /* it may pass by itself, so try again */
     enum exit_status status;

@@ -13,12 +13,11 @@ load ../lib/servers
     rcli flushall
     rcli eval "for i = 1, 5000 do redis.call('SET', 'lock:' .. i, 1) end" 0
     lock --prefix staging: job true
-    rcli -n 1 set cache:page 1
     run -0 lock --doctor
     refute_line_in "$output" flush
     rcli set cache:page 1
     run -0 lock --doctor
-    assert_line_output '^warning .*flushed 2 time.*a database of its own.*a server of its own'
+    assert_line_output '^warning .*flushed 2 time.*a server of its own'
     rcli acl setuser blind on '>secret' allkeys +@all -scan
     REDISCLI_AUTH=secret run -0 lock --user blind --doctor
     assert_line_output '^warning .*flushed 2 time.*cannot check.*allow \+scan'
@@ -41,7 +40,7 @@ maxmemory:n/a\r\nmaxmemory_policy:volatile-lru\r\n|volatile-lru can delete locks
 aof_enabled:\r\nconnected_slaves:\r\n|cannot check whether locks can be evicted
 redis_version:cloud\r\n|cannot check the version
 redis_version:6.0.16\r\n|^ok +Redis 6.0.16$
-redis_version:5.0.14\r\n|too old: use version 6.0 or later
+redis_version:5.0.14\r\n|too old, because redislock needs version 6.0 or later: give redislock a server
 END
 }
 

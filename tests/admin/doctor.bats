@@ -6,6 +6,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/namespace
+load ../lib/page
 load ../lib/queue
 load ../lib/servers
 load ../lib/trouble
@@ -158,7 +159,7 @@ works() {
         rcli config set maxmemory-policy "$policy" >/dev/null
         doctor
         assert_status 0
-        verdict warning "maxmemory-policy $policy can delete locks: set it to noeviction"
+        verdict warning "maxmemory-policy $policy can delete locks.*: give redislock a server of its own"
     done
     rcli config set maxmemory-policy noeviction >/dev/null
     rcli config set maxmemory 500kb >/dev/null
@@ -245,7 +246,7 @@ works() {
 nobody|sesame|WRONGPASS .*; check --user
 off|sesame|WRONGPASS .*; check --user
 cron|wrong|WRONGPASS .*; check --user
-narrow|sesame|cannot acquire an exclusive lock: .*NOPERM.*; give the user the permissions listed in redislock-admin\(8\)
+narrow|sesame|cannot acquire an exclusive lock: .*NOPERM.*; give redislock a user of its own with the permissions listed in redislock-admin\(8\)
 END
     unset REDISLOCK_USER
     redis_use main
@@ -280,7 +281,7 @@ END
     redis_start few --min-replicas-to-write 1
     redis_use few
     doctor --connect-timeout 300ms
-    verdict failure 'NOREPLICAS .*; start the missing replicas, or reduce min-replicas-to-write'
+    verdict failure 'NOREPLICAS .*; start the missing replicas, or give redislock a server of its own'
     rcli config set min-replicas-to-write 0 >/dev/null
     doctor --connect-timeout 300ms --wait-replicas 1
     verdict failure '0 of 1 replicas acknowledged .*; start the missing replicas, or reduce --wait-replicas'
@@ -289,21 +290,15 @@ END
 
 # Prints the example output in the manual page. Lines that are wrapped there are joined.
 lines_of_page() {
-    awk '/^ok        the server is a primary/ { inside = 1 }
-        inside && /^\.Ed/ { exit }
-        inside { begins = /^[a-z]/; sub(/^ +/, ""); printf "%s%s", begins ? sep : " ", $0; sep = "\n" }
-        END { print "" }' "$ROOT/man/redislock-admin.8"
+    PAGE=redislock-admin.8 example doctor-output |
+        awk '{ begins = /^[a-z]/; sub(/^ +/, ""); printf "%s%s", begins ? sep : " ", $0; sep = "\n" } END { print "" }'
 }
 
 @test "the manual page shows the real output of --doctor" {
     lines_of_page >"$ROOM/page"
     assert_equal "$(wc -l <"$ROOM/page")" 3
     doctor
-    grep -qxF -- "$(sed -n 1p "$ROOM/page")" <<<"$output"
-    URL=redis://127.0.0.1:1 doctor --connect-timeout 300ms
-    assert_equal "$(sed -n 3p "$ROOM/page" | sed 's/cache.internal:6379/127.0.0.1:1/')" \
-        "$(grep -v '^setting ' <<<"$output")"
-    grep -qF "$(sed -n '2s/^warning *//p' "$ROOM/page")" "$ROOT/src/admin/doctor/server.c"
+    assert_equal "$(grep -xFf "$ROOM/page" <<<"$output")" "$(sed 1d "$ROOM/page")"
 }
 
 @test "--doctor names the product and its version" {
@@ -323,9 +318,10 @@ END
 
 @test "--doctor warns about a user without a password" {
     redis_start own --tcp
-    URL=redis://127.0.0.1:$(redis_port own) doctor
+    rcli_at own acl setuser cron on nopass '~lock:*' '&lock:*' +@all
+    URL=redis://127.0.0.1:$(redis_port own) doctor --user cron
     assert_status 0
-    verdict warning 'user default has no password'
+    verdict warning 'user cron has no password'
     verdict ok 'the connection does not leave this host'
 }
 
@@ -337,7 +333,7 @@ END
     chmod 644 "$ROOM/password"
     as_user doctor --password-file "$ROOM/password"
     assert_status 0
-    verdict warning "all users can read the password in '$ROOM/password': remove their permission"
+    verdict warning "all users can read the password in '$ROOM/password': give the file to a group .*chgrp.*chmod 640"
 }
 
 # aspnetcore-redis-rate-limiting#154, otovo/redis-rate-limiters#11, redisson#2734, node-redlock#287

@@ -34,10 +34,18 @@ int64_t doctor_info_number(const struct reply *info, const char *field)
                : -1;
 }
 
-/* The statistics only contain the commands that were called. */
-static int64_t count_calls(const struct reply *statistics, const char *field)
+static bool reports_error(const struct reply *info, const char *field)
 {
-    char value[64] = "";
+    char value[8];
+    return info_field(info, field, value, sizeof(value)) && strcmp(value, "err") == 0;
+}
+
+int64_t doctor_info_calls(const struct reply *statistics, const char *field)
+{
+    if (statistics == NULL || statistics->kind != REPLY_STRING ||
+        strstr(statistics->bytes, "cmdstat_") == NULL)
+        return -1;
+    char value[64] = ""; /* the statistics only contain the commands that were called */
     (void)info_field(statistics, field, value, sizeof(value));
     const char *calls = text_after(value, "calls=");
     int64_t count =
@@ -45,12 +53,19 @@ static int64_t count_calls(const struct reply *statistics, const char *field)
     return count > 0 ? count : 0;
 }
 
-int64_t doctor_info_flushes(const struct reply *statistics)
+/* Reads lines such as "db2:keys=15,expires=0". Some products also list empty databases. */
+bool doctor_info_has_other_database(const struct reply *info, int database)
 {
-    if (statistics == NULL || statistics->kind != REPLY_STRING ||
-        strstr(statistics->bytes, "cmdstat_") == NULL)
-        return -1;
-    return count_calls(statistics, "cmdstat_flushdb") + count_calls(statistics, "cmdstat_flushall");
+    if (info == NULL || info->kind != REPLY_STRING)
+        return false;
+    for (const char *at = strstr(info->bytes, "\ndb"); at != NULL; at = strstr(at, "\ndb")) {
+        at += strlen("\ndb");
+        size_t digits = strspn(at, "0123456789");
+        const char *keys = text_after(at + digits, ":keys=");
+        if (keys != NULL && keys[0] != '0' && text_parse_number(at, digits, INT32_MAX) != database)
+            return true;
+    }
+    return false;
 }
 
 static void warn_missing(const char *subject, const char *field)
@@ -66,7 +81,9 @@ static void check_redis_version(const char *product, const char *version)
     if (major < 0)
         warn_missing("the version", "a valid redis_version");
     else if (major < 6)
-        doctor_warn("%s %s is too old: use version 6.0 or later", product, version);
+        doctor_warn(
+            "%s %s is too old, because redislock needs version 6.0 or later: " ADVICE_OWN_SERVER,
+            product, version);
     else
         doctor_ok("%s %s", product, version);
 }
@@ -115,14 +132,14 @@ static void examine_memory(const struct reply *info)
     if (most == 0)
         doctor_ok("memory is not limited, so locks are not evicted");
     else if (evicts)
-        doctor_warn(
-            "maxmemory-policy %s can delete locks: set it to noeviction, or use another server",
-            policy);
+        doctor_warn("maxmemory-policy %s can delete locks, pauses and the records of "
+                    "--once: " ADVICE_OWN_SERVER,
+                    policy);
     else if (most < 0 || used < 0)
         warn_missing("the free memory", most < 0 ? "maxmemory" : "used_memory");
     else if (used > most / 100 * MEMORY_WARN_SHARE)
         doctor_warn("more than %d %% of the memory is used, and no lock can be acquired when it "
-                    "is full: increase maxmemory, or use another server",
+                    "is full: " ADVICE_OWN_SERVER,
                     MEMORY_WARN_SHARE);
     else
         doctor_ok("maxmemory-policy is noeviction, so locks are not evicted");
@@ -131,18 +148,21 @@ static void examine_memory(const struct reply *info)
 static void examine_persistence(const struct reply *info)
 {
     int64_t aof = doctor_info_number(info, "aof_enabled");
-    char save[8] = "";
-    (void)info_field(info, "rdb_last_bgsave_status", save, sizeof(save));
-    if (strcmp(save, "err") == 0)
+    if (reports_error(info, "rdb_last_bgsave_status"))
         doctor_warn("the last background save failed, so the server may refuse writes (MISCONF): "
                     "free space on its disk, and read its log");
     if (aof < 0)
         warn_missing("whether locks survive a restart", "aof_enabled");
-    else if (aof == 1)
-        doctor_ok("locks survive a restart (append-only file)");
+    else if (aof != 1)
+        doctor_warn("a restart of the server can delete locks, pauses and the records of "
+                    "--once: " ADVICE_OWN_SERVER);
+    else if (reports_error(info, "aof_last_write_status") ||
+             reports_error(info, "aof_last_bgrewrite_status"))
+        doctor_warn(
+            "the append-only file could not be written, so a restart can delete the keys of "
+            "all programs: free space on the server's disk, and read its log");
     else
-        doctor_warn("a restart of the server can delete locks and the records of --once: set "
-                    "appendonly to yes");
+        doctor_ok("locks survive a restart (append-only file)");
 }
 
 /* A failover turns one replica into the primary, so --wait-replicas needs one to spare. */
@@ -161,8 +181,8 @@ static void examine_replicas(const struct config *config, const struct reply *in
                     count, risk);
     else if (config->wait_replicas >= count)
         doctor_warn("%lld replica(s): after a failover, too few remain, and jobs exit with 69; "
-                    "start another replica, or reduce --wait-replicas",
-                    count);
+                    "reduce --wait-replicas to %lld",
+                    count, count - 1);
     else if (config->wait_replicas > 0)
         doctor_ok("%lld replicas, of which %d must receive a lock before its job starts", count,
                   config->wait_replicas);

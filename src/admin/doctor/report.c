@@ -1,5 +1,6 @@
 /*
- * Every warning and every failure says what to do.
+ * Every warning and every failure says what to do. Other programs may use the server, so the advice
+ * is never to change its settings or to stop their work.
  */
 #include "admin/doctor/report.h"
 
@@ -12,11 +13,10 @@
 static const char *const advice_table[FAILURE_COUNT] = {
     [FAILURE_UNREACHABLE] = "check that the servers are running, and that --url is correct",
     [FAILURE_NO_ADDRESS] = "check this name and the DNS settings of this host",
-    [FAILURE_NO_CONNECTION] = "check that the server is running, that it listens on this address "
-                              "(bind), and that --url is correct",
+    [FAILURE_NO_CONNECTION] = "check that the server is running, and that --url is an address on "
+                              "which it listens",
     [FAILURE_NO_SOCKET] = "compare the path in --url with unixsocket in the server's configuration",
-    [FAILURE_SOCKET_DENIED] =
-        "allow this user to write to the socket (unixsocketperm, or its group)",
+    [FAILURE_SOCKET_DENIED] = "use the server's TCP port, or " ADVICE_OWN_SERVER,
     [FAILURE_CLOSED] =
         "check whether this port requires TLS (rediss://), and read the server's log",
     [FAILURE_LATE] = "check that the server is running, that DNS works, that no firewall blocks "
@@ -45,28 +45,28 @@ static const char *const advice_table[FAILURE_COUNT] = {
         "check --user and --password-file, and that ACL LIST shows this user as \"on\"",
     [FAILURE_NEEDLESS_PASSWORD] = "remove the password, or specify its ACL user with --user",
     [FAILURE_NEEDLESS_USER] = "remove --user, because this server only has a password",
-    [FAILURE_NO_PERMISSION] = "give the user the permissions listed in redislock-admin(8), for "
-                              "keys and channels that begin with --prefix",
-    [FAILURE_PROTECTED_MODE] =
-        "set a password on the server, which is in protected mode, and use --password-file",
+    [FAILURE_NO_PERMISSION] = "give redislock a user of its own with the permissions listed in "
+                              "redislock-admin(8), for keys and channels that begin with --prefix",
+    [FAILURE_PROTECTED_MODE] = ADVICE_OWN_SERVER,
     [FAILURE_SENTINEL_LOGIN] = "check --sentinel-user and --sentinel-password-file",
 
     [FAILURE_BUSY] = "wait a moment, and run --doctor again",
     [FAILURE_LOADING] = "wait until the server has loaded its data",
     [FAILURE_SCRIPT_RUNNING] =
-        "wait for the script that is running on the server, or stop it with SCRIPT KILL",
-    [FAILURE_TOO_MANY_CLIENTS] = "increase maxclients, or close unused connections (CLIENT LIST)",
+        "wait for the script that is running on the server, or " ADVICE_OWN_SERVER,
+    [FAILURE_TOO_MANY_CLIENTS] = "check which programs use the connections, or " ADVICE_OWN_SERVER,
     [FAILURE_CANNOT_SAVE] = "free space on the server's disk; the server's log contains the reason",
-    [FAILURE_MEMORY_FULL] = "increase maxmemory, or use another server",
-    [FAILURE_BAD_DATABASE] =
-        "use an existing database in --url; CONFIG GET databases returns their number",
-    [FAILURE_NOT_A_LOCK] = "use a --prefix that no other program uses",
+    [FAILURE_MEMORY_FULL] = ADVICE_OWN_SERVER,
+    [FAILURE_BAD_DATABASE] = "use an existing database in --url; most servers have 0 to 15",
+    [FAILURE_NOT_A_LOCK] =
+        "use a --prefix that no other program uses, such as lock:cron:, on all hosts",
     [FAILURE_NOT_ATOMIC] = "use Redis or Valkey",
-    [FAILURE_SCRIPT_CHECK] = "set script_check_enable to 0 in the settings of the service",
+    [FAILURE_SCRIPT_CHECK] =
+        "give redislock an instance of its own, and set script_check_enable to 0 there",
 
     [FAILURE_READONLY] = "use the primary in --url",
     [FAILURE_PRIMARY_DOWN] = "use the primary in --url",
-    [FAILURE_NO_REPLICAS] = "start the missing replicas, or reduce min-replicas-to-write",
+    [FAILURE_NO_REPLICAS] = "start the missing replicas, or " ADVICE_OWN_SERVER,
     [FAILURE_FEW_REPLICAS] = "start the missing replicas, or reduce --wait-replicas",
     [FAILURE_NOT_A_SENTINEL] = "use the addresses of the sentinels in --url, not those of the "
                                "servers (default port of sentinels: 26379)",

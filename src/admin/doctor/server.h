@@ -18,6 +18,13 @@ const struct reply *doctor_server_ask(const struct doctor *doctor, struct server
 void doctor_server_examine(struct doctor *doctor, struct server *server, const struct url *url);
 
 /*
+ * Warns if a second connection, without the login and the client certificate of `settings`, can
+ * read `key`. It must be the key of a lock that this server would store.
+ */
+void doctor_server_examine_access(const struct doctor *doctor,
+                                  const struct server_settings *settings, const char *key);
+
+/*
  * Compares the clocks. Returns false if scripts cannot read that of the server. `key` is not
  * changed; it must be the key of a lock that this server would store.
  */

@@ -1,0 +1,183 @@
+#!/usr/bin/env bats
+# --doctor warns about a server or a setting that passes its test locks, but can still lose locks or stop jobs. Its advice
+# never changes a server that other programs may use.
+
+load ../lib/common
+load ../lib/servers
+load ../lib/trouble
+
+OWN_SERVER='give redislock a server of its own \(docs/setup\.md\)$'
+OPEN="^warning +everybody who can reach this server can access the locks.*$OWN_SERVER"
+
+setup() {
+    common_setup
+    hide_test_variables
+}
+
+# tcp_start [CONFIG ARGUMENT]...: starts a server at $URL with the user of acl_user.
+tcp_start() {
+    redis_start --tcp "$@"
+    acl_user
+    URL=redis://127.0.0.1:$(redis_port)
+}
+
+# info_is TEXT: starts a server at $URL that replies to INFO with TEXT.
+info_is() {
+    talker_start --repeat-last "when INFO raw \$$(printf %b "$1" | wc -c)\\r\\n$1\\r\\n" 'reply +OK'
+    URL=$TALKER_URL
+}
+
+# rewrite_ends_with STATUS: for wait_until. After a few failures, Redis would only try again in a minute.
+rewrite_ends_with() {
+    rcli info persistence | grep -q "^aof_last_bgrewrite_status:$1" && return
+    rcli bgrewriteaof
+    return 1
+}
+
+@test "--doctor warns while the append-only file cannot be created" {
+    need prlimit
+    trap '' XFSZ
+    redis_start --logfile /dev/null --rdbcompression no
+    rcli setrange data 100000 x
+    prlimit --pid "$(redis_pid)" --fsize=50000: # like a full disk
+    rcli config set appendonly yes
+    wait_until 10000 rewrite_ends_with err
+    run -0 lock --doctor
+    assert_line_output '^warning +the append-only file could not be written.*: free space'
+    refute_line_in "$output" 'survive a restart'
+
+    rcli del data
+    wait_until 10000 rewrite_ends_with ok
+    run -0 lock --doctor
+    refute_line_in "$output" '^warning'
+    assert_line_output '^ok +locks survive a restart'
+}
+
+@test "--doctor warns about a failed write to the append-only file only if the file is in use" {
+    info_is 'aof_enabled:1\r\naof_last_write_status:err\r\n'
+    run lock --doctor
+    assert_line_output '^warning +the append-only file could not be written'
+    info_is 'aof_enabled:0\r\naof_last_bgrewrite_status:err\r\n'
+    run lock --doctor
+    refute_line_in "$output" 'could not be written'
+}
+
+@test "--doctor warns once about a server that needs no login, wherever its own password comes from" {
+    tcp_start --appendonly yes
+    (umask 077 && echo "$PASSWORD" >"$ROOM/password")
+    run -0 lock --doctor
+    assert_line_output "$OPEN"
+    assert_equal "$(grep -c '^warning' <<<"$output")" 1
+    run -0 lock --doctor --user job --password-file "$ROOM/password"
+    assert_line_output "$OPEN"
+
+    rcli acl setuser default resetpass ">$PASSWORD"
+    run -0 lock --doctor --password-file "$ROOM/password"
+    refute_line_in "$output" '^warning'
+    REDISLOCK_URL=${URL/\/\//\/\/job:$PASSWORD@}/3 run -0 "$REDISLOCK_BIN" --doctor
+    refute_line_in "$output" '^warning'
+    assert_equal "$(REDISCLI_AUTH=$PASSWORD rcli acl log)" ''
+}
+
+@test "--doctor accepts a default user without access to the prefix, and sends it only one command" {
+    tcp_start
+    rcli acl setuser default resetkeys '~cache:*'
+    as_user run -0 lock --doctor
+    refute_line_in "$output" everybody
+    assert_equal "$(rcli acl log | grep -A1 -x count | xargs)" 'count 1'
+    as_user run -0 lock --doctor --prefix cache:
+    assert_line_output "$OPEN"
+}
+
+@test "--doctor warns unless the server requires a client certificate" {
+    need openssl
+    CERTS=$ROOM
+    authority ca
+    certificate server ca DNS:localhost
+    certificate client ca DNS:client
+    tls_start main server --appendonly yes --tls-auth-clients optional
+    URL=rediss://localhost:$(tls_port main)
+    set -- --cacert "$CERTS/ca.crt" --cert "$CERTS/client.crt" --key "$CERTS/client.key"
+    run -0 lock --doctor "$@"
+    assert_line_output "$OPEN"
+    rcli config set tls-auth-clients yes
+    run -0 lock --doctor "$@"
+    refute_line_in "$output" '^warning'
+}
+
+@test "--doctor finds a primary that needs no login behind a Sentinel" {
+    tcp_start
+    sentinel_start watcher "$(redis_port)" 1
+    URL=redis+sentinel://127.0.0.1:$(redis_port watcher)/mymaster
+    as_user run -0 lock --doctor
+    assert_line_output "$OPEN"
+    rcli acl setuser default resetkeys
+    as_user run -0 lock --doctor
+    refute_line_in "$output" everybody
+}
+
+@test "--doctor warns about FLUSHALL if another database has keys" {
+    redis_start
+    URL="unix://$SOCK?db=1"
+    rcli flushdb
+    rcli -n 12 set cache:page 1
+    run -0 lock --doctor
+    refute_line_in "$output" 'FLUSH|flush'
+    rcli flushall
+    lock job -- true
+    run -0 lock --doctor
+    refute_line_in "$output" 'FLUSH|flush'
+    rcli -n 12 set cache:page 1
+    run -0 lock --doctor
+    assert_line_output "^warning +the server has run FLUSHALL 1 time.*another database has keys: $OWN_SERVER"
+}
+
+@test "--doctor warns about a setting that stops every job with --once, and only then" {
+    redis_start
+    local setting
+    export REDISLOCK_CONFIG=$ROOM/conf
+    for setting in SLOTS=1 SLOTS=3 SHARED=yes EXCLUSIVE=no SHARED=no; do
+        echo "REDISLOCK_$setting" >"$ROOM/conf"
+        run -0 lock --doctor
+        if lock --once 1h job -- true; then
+            refute_line_in "$output" 'every job'
+        else
+            assert_line_output "^warning +every job with --once exits with $?.*REDISLOCK_${setting%=*} is set in $ROOM/conf:1; remove"
+        fi
+    done
+    REDISLOCK_SLOTS=2 run -0 lock --doctor
+    assert_line_output '^warning +every job with --once .*REDISLOCK_SLOTS is set in the environment'
+    run -0 lock --doctor --slots 2
+    refute_line_in "$output" 'every job'
+}
+
+@test "for an application's cache, the advice of every warning is a server of its own" {
+    tcp_start --maxmemory 100mb --maxmemory-policy allkeys-lru
+    rcli flushdb
+    rcli set cache:page 1
+    run -0 lock --doctor
+    assert_equal "$(grep -c '^warning' <<<"$output") $(grep -cE "^warning .*: $OWN_SERVER" <<<"$output")" '4 4'
+}
+
+@test "if the server refuses a client, the advice is not to change it or to stop other programs" {
+    local expected reply
+    while read -r expected reply; do
+        talker_start --repeat-last "reply -$reply"
+        URL=$TALKER_URL run "-$expected" lock --doctor --connect-timeout 200ms
+        assert_line_output "^failure .*$reply.*$OWN_SERVER"
+    done <<'END'
+77 DENIED Redis is running in protected mode
+69 BUSY Redis is busy running a script
+69 ERR max number of clients reached
+69 OOM command not allowed
+END
+}
+
+@test "a user who may not write to the socket is not advised to join the group of Redis" {
+    local ordinary=()
+    ((EUID != 0)) || ordinary=(setpriv --bounding-set -dac_override)
+    redis_start
+    chmod 0 "$SOCK"
+    run -69 "${ordinary[@]}" "$REDISLOCK_BIN" -u "unix://$SOCK" --doctor --connect-timeout 200ms
+    assert_line_output "^failure .*Permission denied; use the server's TCP port, or $OWN_SERVER"
+}
