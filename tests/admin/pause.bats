@@ -73,21 +73,6 @@ PAUSED="paused by deploy on $HOSTNAME until [0-9: -]+"
     assert_json .pause null
 }
 
-@test "--unlock leaves the pause, so the example in the manual page stops a job everywhere" {
-    hold one -t "$(lease 3000)" nightly-report
-    queue_up two nightly-report
-    home_make
-    at_home
-    run -0 sh -ec "$(PAGE=redislock-admin.8 example stop-everywhere)"
-    assert_line_output '^the pause remains; --resume ends it$'
-    reap one
-    assert_status 79
-    run -0 lock --unlock nightly-report
-    assert_line_output '^no job is running'
-    is_queued "$two" nightly-report
-    run -75 lock nightly-report -- true
-}
-
 @test "a holder restores its key and reports its end during a pause" {
     hold one -t "$(lease 3000)" job
     lock --pause 1h job

@@ -144,15 +144,3 @@ assert_explained() {
     assert_equal "$(cat "/proc/$one"/task/*/children | wc -w) $(cat "/proc/$two"/task/*/children | wc -w)" '1 0'
     crash "$one" "$two"
 }
-
-@test "the loop in redislock-admin(8) waits for a running job, but not for the pause or a minimum hold time" {
-    servers_start 3
-    for URL in "unix://$(redis_sock main)" "$URLS"; do
-        hold one --min-hold 1h nightly-report
-        PAGE=redislock-admin.8 example wait-until-idle | sed 's/sleep 1/echo waiting; sleep 0.1/' >commands
-        REDISLOCK_URL=$URL spawn loop sh commands
-        wait_for_line "$ROOM/loop.out" '^waiting$'
-        let_go one
-        reap_quiet loop
-    done
-}

@@ -145,20 +145,6 @@ crontab_of_recipes() {
     run -1 grep -E '^(Environment=)?REDISLOCK_URL=' "$ROOT/man/redislock-recipes.7" "$ROOT"/docs/examples/{crontab,*.service}
 }
 
-@test "an administrator can undo a success, and remove a name from --list, as redislock-admin(8) shows" {
-    export PAGE=redislock-admin.8
-    redis-cli() { rcli "$@"; }
-    at_home
-    redislock --once 6h nightly-report -- true
-    redislock --once 6h old-report -- true
-    eval "$(example undo)"
-    run redislock --once 6h nightly-report -- ./report.sh
-    [[ -s ran.report.sh ]]
-    eval "$(example forget)"
-    run redislock --list
-    assert_equal "$(sed 1d <<<"$output" | cut -d ' ' -f 1)" nightly-report
-}
-
 @test "the container of the CronJob in redislock-recipes(7) runs the job" {
     example_to cronjob cronjob.yaml
     at_home

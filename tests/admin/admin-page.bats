@@ -1,0 +1,147 @@
+#!/usr/bin/env bats
+# Runs the commands of redislock-admin(8) from the page, also when a step fails.
+
+load ../lib/common
+load ../lib/one_server
+load ../lib/locks
+load ../lib/page
+load ../lib/queue
+load ../lib/servers
+
+setup() {
+    one_server_setup
+    home_make
+    at_home
+    export PAGE=redislock-admin.8
+}
+
+# refuse_pause: from now on, --pause fails in the examples, and all other modes work.
+refuse_pause() {
+    rm "$ROOM/bin/redislock"
+    # shellcheck disable=SC2016 # for the script
+    printf '#!/bin/sh\n[ "$1" != --pause ] || exit 69\nexec "$REDISLOCK_BIN" "$@"\n' >"$ROOM/bin/redislock"
+    chmod +x "$ROOM/bin/redislock"
+}
+
+# loop_start: starts the loop under PAUSE, and waits until it has found a reason to wait.
+loop_start() {
+    need jq
+    example wait-until-idle | sed 's/sleep 1/echo waiting; sleep 0.1/' >commands
+    spawn loop sh commands
+    wait_for_line "$ROOM/loop.out" '^waiting$'
+}
+
+is_paused() {
+    lock --status --json nightly-report | jq -e '.[0].pause' >/dev/null
+}
+
+@test "--unlock leaves the pause, so the example stops a job everywhere" {
+    hold one -t "$(lease 3000)" nightly-report
+    queue_up two nightly-report
+    run -0 sh -c "$(example stop-everywhere)"
+    assert_line_output '^the pause remains; --resume ends it$'
+    reap one
+    assert_status 79
+    run -0 sh -c "$(example stop-everywhere)"
+    assert_line_output '^no job is running'
+    is_queued "$two" nightly-report
+    run -75 lock nightly-report -- true
+}
+
+@test "if the pause fails, the example does not pass the lock to the next job" {
+    hold one nightly-report
+    refuse_pause
+    run -69 sh -c "$(example stop-everywhere)"
+    let_go_quiet one
+}
+
+@test "the loop waits for a running job, but not for the pause or a minimum hold time" {
+    servers_start 3
+    for URL in "unix://$(redis_sock main)" "$URLS"; do
+        hold one --min-hold 1h nightly-report
+        REDISLOCK_URL=$URL loop_start
+        let_go one
+        reap_quiet loop
+    done
+}
+
+@test "the job is paused after the loop, even if the first pause has ended during the wait" {
+    hold one nightly-report
+    loop_start
+    lock --resume nightly-report
+    wait_until 5000 is_paused
+    queue_up two nightly-report
+    let_go one
+    reap_quiet loop
+    is_queued "$two" nightly-report
+    run -75 lock nightly-report -- true
+}
+
+@test "the loop does not end while the pause fails" {
+    refuse_pause
+    loop_start
+    ln -sf "$REDISLOCK_BIN" "$ROOM/bin/redislock"
+    reap loop
+    assert_status 0
+    is_paused
+}
+
+@test "the example for --reset lets a job run once more, even if it is entered twice" {
+    lock --once 6h nightly-report -- true
+    sh -c "$(example undo)"
+    sh -c "$(example undo)"
+    run -0 lock --once 6h nightly-report -- echo ran
+    assert_output ran
+    run -0 lock --once 6h nightly-report -- echo ran
+    assert_no_output
+}
+
+@test "the user of the page deletes a record over TLS, and only in the database of the jobs" {
+    need openssl
+    CERTS=$ROOM
+    authority ca
+    certificate server ca DNS:localhost
+    tls_start own server --requirepass administrator
+    example acl | paste -sd ' ' | REDISCLI_AUTH=administrator redis-cli -s "$(redis_sock own)"
+    echo PASSWORD >redislock.password
+    cp "$CERTS/ca.crt" redislock.crt
+    export REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=redislock.password REDISLOCK_CACERT=redislock.crt
+    local server name
+    server=localhost:$(tls_port own)
+    URL=rediss://$server/0 lock --once 6h old-report -- true
+    URL=rediss://$server/2
+    for name in old-report nightly-report; do
+        lock --once 6h "$name" -- true
+    done
+    run -0 sh -c "$(example forget | sed "s#cache.internal:6380/0#$server/2#; s#/etc/##")"
+    assert_output 1
+    assert_equal "$(lock --list | sed 1d | cut -d ' ' -f 1)" nightly-report
+    URL=rediss://$server/0 lock --status --within 1h old-report
+}
+
+@test "the monitoring command exits with 0 after a success, with 2 without one, and with 3 without a server" {
+    example within >check
+    run -2 sh check
+    lock --release nightly-report "$(lock --acquire nightly-report)"
+    sh -c 'redislock --attach nightly-report && true'
+    wait_until 5000 key_absent lock:nightly-report
+    run -2 sh check
+    lock nightly-report -- true
+    run -0 sh check
+    REDISLOCK_URL=unix://$ROOM/no-server REDISLOCK_CONNECT_TIMEOUT=100ms run -3 sh check
+}
+
+@test "the line for the metrics works with the PATH of cron, and keeps the last file if the server hangs" {
+    lock nightly-report -- true
+    example metrics.crontab | sed "s#^\* \* \* \* \* ##; s#/var/lib/prometheus/node-exporter#$HOME_DIR#" >line
+    here line
+    PATH=/usr/bin:/bin run -0 sh line
+    cp redislock.prom good
+    grep -q '^redislock_held{name="nightly-report"} 0' good
+
+    sed -i 's/timeout 50/timeout 0.2/' line
+    redis_start frozen
+    redis_freeze frozen
+    REDISLOCK_URL=unix://$(redis_sock frozen) run -124 sh line
+    cmp good redislock.prom
+}
