@@ -16,6 +16,7 @@ PREFIX ?= /usr/local
 BINDIR ?= $(PREFIX)/bin
 MODULEDIR ?= $(PREFIX)/lib/redislock
 MANDIR ?= $(PREFIX)/share/man
+DOCDIR ?= $(PREFIX)/share/doc/redislock
 BASHDIR ?= $(PREFIX)/share/bash-completion/completions
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 FISHDIR ?= $(PREFIX)/share/fish/vendor_completions.d
@@ -24,7 +25,7 @@ FISHDIR ?= $(PREFIX)/share/fish/vendor_completions.d
 tilde = $(firstword $(subst /, ,$(filter ~%,$(firstword $($(1))))))
 home = $(or $(if $(filter ~,$(tilde)),$(HOME),$(wildcard $(tilde))),$(error $(1): there is no home directory $(tilde)))
 expand_tilde = $(if $(tilde),$(eval override $(1) := $$(subst ^$$(tilde),$$(home),^$$($(1)))))
-$(foreach name,DESTDIR PREFIX BINDIR MODULEDIR MANDIR BASHDIR ZSHDIR FISHDIR,$(call expand_tilde,$(name)))
+$(foreach name,DESTDIR PREFIX BINDIR MODULEDIR MANDIR DOCDIR BASHDIR ZSHDIR FISHDIR,$(call expand_tilde,$(name)))
 
 # The fortified functions of libc would hide errors from the sanitizers.
 CFLAGS ?= -O2 -g $(if $(SANITIZE),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
@@ -63,6 +64,7 @@ sources := $(sort $(wildcard src/*/*.c src/admin/*/*.c) src/main.c $(if $(static
 generated := $(BUILD)/lua/scripts.c $(BUILD)/base/build.c
 objects := $(sources:src/%.c=$(BUILD)/obj/%.o) $(generated:.c=.o)
 manuals := $(sort $(wildcard man/*.[1-8]))
+documents := $(sort $(wildcard docs/*.md docs/*/*)) README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE $(manuals)
 
 # redislock loads OpenSSL in a module, and only for rediss:// URLs. The static program contains it.
 ifneq ($(TLS),0)
@@ -174,6 +176,8 @@ endif
 
 # --- Install ------------------------------------------------------------------------------------------
 
+# The documents keep their directories and get a copy of the manual pages, so that their links work. The tests are not
+# installed, so links to them become text.
 install: all
 	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(ZSHDIR)' '$(DESTDIR)$(FISHDIR)'
 	$(INSTALL) -m 755 $(program) '$(DESTDIR)$(BINDIR)/redislock'
@@ -181,6 +185,10 @@ install: all
 	for manual in $(manuals); do \
 		$(INSTALL) -D -m 644 "$$manual" '$(DESTDIR)$(MANDIR)'/man"$${manual##*.}/$${manual#man/}" || exit; \
 	done
+	for document in $(documents); do \
+		$(INSTALL) -D -m 644 "$$document" '$(DESTDIR)$(DOCDIR)'/"$$document" || exit; \
+	done
+	cd '$(DESTDIR)$(DOCDIR)' && sed -i -E 's,\[([^]]*)\]\((\.\./)*tests/[^)]*\),\1,g' $(filter %.md,$(documents))
 	$(INSTALL) -m 644 completions/redislock.bash '$(DESTDIR)$(BASHDIR)/redislock'
 	$(INSTALL) -m 644 completions/_redislock '$(DESTDIR)$(ZSHDIR)/_redislock'
 	$(INSTALL) -m 644 completions/redislock.fish '$(DESTDIR)$(FISHDIR)/redislock.fish'
@@ -191,7 +199,9 @@ uninstall:
 	for manual in $(manuals); do \
 		rm -f '$(DESTDIR)$(MANDIR)'/man"$${manual##*.}/$${manual#man/}" || exit; \
 	done
-	rmdir '$(DESTDIR)$(MODULEDIR)' 2>/dev/null || true
+	for document in $(documents); do rm -f '$(DESTDIR)$(DOCDIR)'/"$$document" || exit; done
+	(cd '$(DESTDIR)$(DOCDIR)' && rmdir -p $(filter-out ./,$(sort $(dir $(documents))))) 2>/dev/null || true
+	rmdir '$(DESTDIR)$(MODULEDIR)' '$(DESTDIR)$(DOCDIR)' 2>/dev/null || true
 
 clean:
 	rm -rf build build-*

@@ -25,8 +25,9 @@ make_in() { # FOLDER ARGUMENT...
     env -u GIT_DIR -u TESTS make --no-print-directory -C "$folder" BUILD=build "$@" </dev/null
 }
 
+# Prints the installed files, but only one of the documents.
 installed() {
-    (cd "$1" && find . -type f | LC_ALL=C sort)
+    (cd "$1" && find . -type f \( ! -path '*/doc/*' -o -name setup.md \) | LC_ALL=C sort)
 }
 
 # --- The archive ---
@@ -76,6 +77,7 @@ installed() {
     [ "$(installed "$ROOM/root")" = "./usr/bin/redislock
 ./usr/lib/redislock/redislock-tls.so
 ./usr/share/bash-completion/completions/redislock
+./usr/share/doc/redislock/docs/setup.md
 ./usr/share/fish/vendor_completions.d/redislock.fish
 ./usr/share/man/man1/redislock.1
 ./usr/share/man/man5/redislock.conf.5

@@ -4,6 +4,8 @@
 
 bats_require_minimum_version 1.5.0
 
+load ../lib/page
+
 setup() {
     ROOT=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     AT=$BATS_TEST_TMPDIR/root
@@ -31,11 +33,17 @@ files() {
     (cd "$AT" && find . -type f | LC_ALL=C sort)
 }
 
+# Prints the files, but only one of the documents.
+main_files() {
+    files | sed '\,/doc/redislock/docs/setup.md$,!{\,/doc/redislock/,d}'
+}
+
 @test "make install puts every file into its standard directory" {
     run_make install
-    [ "$(files)" = "./usr/local/bin/redislock
+    [ "$(main_files)" = "./usr/local/bin/redislock
 ./usr/local/lib/redislock/redislock-tls.so
 ./usr/local/share/bash-completion/completions/redislock
+./usr/local/share/doc/redislock/docs/setup.md
 ./usr/local/share/fish/vendor_completions.d/redislock.fish
 ./usr/local/share/man/man1/redislock.1
 ./usr/local/share/man/man5/redislock.conf.5
@@ -48,15 +56,30 @@ files() {
     [ "$(bin/redislock --version)" = "redislock $(cat "$ROOT/VERSION")" ]
 }
 
+@test "make install installs the documents that the manual and the messages name, with working links" {
+    local documents=$AT/usr/local/share/doc/redislock names name
+    (umask 077 && run_make install)
+    names=$(grep -rohE 'docs/[a-z/-]*[a-z](\.md)?|[A-Z]+\.md' "$ROOT/man" "$ROOT/src" | grep -v docs/latest | sort -u)
+    grep -qx docs/setup.md <<<"$names"
+    for name in $names; do
+        ls "$documents/$name"
+    done
+    while read -r name; do
+        links_exist "$name"
+    done < <(find "$documents" -name '*.md')
+    [ "$(find "$documents" ! -perm -o=r)" = "" ]
+}
+
 # MODULEDIR is missing because it is compiled into the program; see heavy/dist.bats.
-directories=(BINDIR=/b MANDIR=/m BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
+directories=(BINDIR=/b MANDIR=/m DOCDIR=/doc/redislock BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
 
 @test "the directories can be changed for install and uninstall" {
     run_make install "${directories[@]}"
-    [ "$(files)" = "./b/redislock
+    [ "$(main_files)" = "./b/redislock
 ./c/bash/redislock
 ./c/fish/redislock.fish
 ./c/zsh/_redislock
+./doc/redislock/docs/setup.md
 ./m/man1/redislock.1
 ./m/man5/redislock.conf.5
 ./m/man7/redislock-protocol.7
@@ -70,7 +93,7 @@ directories=(BINDIR=/b MANDIR=/m BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
 @test "DESTDIR may contain blanks and quotes" {
     AT="$BATS_TEST_TMPDIR/a \"place\" of its own"
     run_make install
-    [ "$(files | wc -l)" -eq 10 ]
+    [ "$(main_files | wc -l)" -eq 11 ]
     [ "$(ls "$BATS_TEST_TMPDIR")" = "${AT##*/}" ]
     run_make uninstall
     [ "$(files)" = "" ]
@@ -117,4 +140,5 @@ directories=(BINDIR=/b MANDIR=/m BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
     run_make uninstall
     [ "$(files)" = ./usr/local/bin/other ]
     [ ! -e "$AT/usr/local/lib/redislock" ]
+    [ ! -e "$AT/usr/local/share/doc/redislock" ]
 }

@@ -38,7 +38,7 @@ chmod 755 %{buildroot}%{_libdir}/redislock/redislock-tls.so
 
 %files
 %license LICENSE
-%doc README.md CHANGELOG.md SECURITY.md docs
+%doc %{_datadir}/doc/redislock/
 %{_bindir}/redislock
 %{_libdir}/redislock/
 %{_mandir}/man*/redislock*
