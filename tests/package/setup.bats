@@ -4,6 +4,7 @@
 
 load ../lib/common
 load ../lib/debian
+load ../lib/page
 
 setup_file() {
     common_setup_file
@@ -116,7 +117,7 @@ assert_system_clean() {
 # assert_cron_runs PROGRAM: deletes the source, and lets cron start the line twice, as two hosts would.
 assert_cron_runs() {
     local line ahead
-    line=$(grep -m 1 -A 1 '^```crontab' "$ROOT/README.md" | sed "1d; s,/usr/local/bin/redislock,$1,")
+    line=$(PAGE=README.md example crontab | sed "s,/usr/local/bin/redislock,$1,")
     rm -r "$SYSTEM/home/user/my source" "$SYSTEM/srv/redislock.git"
     install_packages cron
     redis_start --tcp
