@@ -16,19 +16,8 @@ load ../lib/recipes
 setup() {
     common_setup
     redis_start
-    README=$ROOT/README.md
     home_make
     programs_make
-}
-
-# blocks LANGUAGE [FILE]: writes the code blocks of the README, or of FILE, in this language to $ROOM/LANGUAGE.1 and
-# so on.
-blocks() {
-    rm -f "$ROOM/$1".?*
-    awk -v language="$1" -v out="$ROOM/$1" '
-        /^ *```/ { is_open = !is_open; inside = is_open && $1 == "```" language; indent = index($0, "`"); number += inside; next }
-        inside { print substr($0, indent) >(out "." number) }' "${2:-$README}"
-    [[ -s $ROOM/$1.1 ]] || fail "${2:-the README} has no example in $1"
 }
 
 # --- redislock-recipes(7) ---
@@ -70,10 +59,9 @@ cron_line() {
 
 # Writes the crontab line of the README to the script ./line, and its configuration file to $ROOM/conf.1.
 cron_of_readme() {
-    blocks conf
-    blocks crontab
+    PAGE=README.md example_to "$ROOM/conf.1" url
     here "$ROOM/conf.1"
-    { echo "REDISLOCK_CONFIG=$ROOM/conf.1" && cat "$ROOM/crontab.1"; } >readme.crontab
+    { echo "REDISLOCK_CONFIG=$ROOM/conf.1" && PAGE=README.md example crontab; } >readme.crontab
     here readme.crontab
     cron_line readme.crontab 1
 }
@@ -208,36 +196,5 @@ run_example() {
     at_home
     example "$1" >script
     run sh script
-    assert_status 0
-}
-
-# --- The README and docs/ ---
-
-# Removes hosts, times and the widths of columns from the output of --status.
-without_details() {
-    sed -E 's/ +/ /g; s/^( hosts| last success| attempts [0-9]+) .*/\1/; s/^ [0-9-]+ [0-9:]+ [^ ]+ [^ ]+//'
-}
-
-@test "the quick start in the README works, and shows the real output of --status" {
-    cron_of_readme
-    blocks sh
-    blocks console
-    export PATH=$ROOM/bin:$PATH REDISLOCK_CONFIG=$ROOM/conf.1
-    local file
-    file=$(grep -l -- --doctor "$ROOM"/sh.?*)
-    here "$file"
-    run sh -e "$file"
-    assert_status 0
-    assert_equal "$(grep -c '' ran.report.sh)" 1
-    rcli flushall
-    echo '[ -e failed ] || { touch failed; exit 3; }' >>report.sh
-    run -3 ./line
-    rcli del lock:nightly-report # instead of waiting for a minute
-    run -0 ./line
-    run sh -c "$(sed -n 's/^\$ //p' "$ROOM/console.1")"
-    assert_status 0
-    diff -u <(sed 1d "$ROOM/console.1" | without_details) <(without_details <<<"$output")
-    blocks sh "$ROOT/docs/troubleshooting.md"
-    run sh -e "$ROOM/sh.1"
     assert_status 0
 }

@@ -5,6 +5,8 @@ load ../lib/common
 load ../lib/locks
 load ../lib/queue
 load ../lib/trouble
+load ../lib/page
+load ../lib/servers
 
 setup_file() {
     common_setup_file
@@ -17,9 +19,8 @@ setup() {
     common_setup
     [[ -n $REDIS_SERVER ]] || skip_or_fail "cannot install Redis 6.0: $(tail -n 1 "$FILE_ROOM/install.log")"
     redis_start
-    read -ra rules <<<"$(grep -o 'ACL SETUSER cron on [^`]*' "$ROOT/docs/servers.md") $(
-        sed -n '/^ACL SETUSER/,/^\.Ed/p' "$ROOT/man/redislock-admin.8" | grep -o '+[a-z|]*' | xargs
-    )"
+    read -ra rules <<<"$(sed -n '/^ACL SETUSER/,/^\.Ed/p' "$ROOT/man/redislock-admin.8" |
+        sed '$d; s/resetchannels &lock:\*//' | xargs)"
     assert_equal "$(rcli "${rules[@]}")" OK
     echo PASSWORD >"$ROOM/password"
     export REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=$ROOM/password
@@ -88,4 +89,14 @@ setup() {
     run --separate-stderr lock --doctor
     assert_status 0
     assert_line_output '^ok +Redis 6\.0\.'
+}
+
+@test "Redis 6.0 starts with the configuration of docs/setup.md, without the channels" {
+    local port server
+    free_port port
+    PAGE=docs/setup.md example server | sed -E "s/resetchannels &lock:\*//; s/ 10\.9\.0\.1//; s/6380/$port/
+        s/cache\.internal/localhost/; s#/(etc|var/lib)/redis#$ROOM#; s/ -[og] redis//g; /^chown/d" | sh
+    spawn server "$REDIS_SERVER" "$ROOM/redis-redislock.conf"
+    URL=rediss://localhost:$port lock --cacert "$ROOM/redislock.crt" --password-file "$ROOM/redislock.password" \
+        -w 10 job -- true
 }

@@ -7,25 +7,27 @@
 load ../lib/common
 load ../lib/servers
 load ../lib/gate
+load ../lib/page
 
 start_servers() {
     local name
-    redis_start primary --tcp --repl-diskless-sync no
-    replica_start replica primary
+    redis_start primary --tcp --repl-diskless-sync no --requirepass secret
+    REDISCLI_AUTH=secret replica_start replica primary --requirepass secret --masterauth secret
     for name in s1 s2 s3; do
-        DOWN_AFTER=5000 sentinel_start "$name" "$(redis_port primary)" 2
+        DOWN_AFTER=5000 sentinel_start "$name" "$(redis_port primary)" 2 'sentinel auth-pass mymaster secret'
     done
     for name in s1 s2 s3; do
         wait_until 20000 knows_replicas "$name" 1
     done
     # The hosts do not ask s1, which makes the failover, so they receive the new address late.
-    export URL
+    export URL REDISCLI_AUTH=secret
     URL=redis+sentinel://127.0.0.1:$(redis_port s2),127.0.0.1:$(redis_port s3)/mymaster
 }
 
+# Prints the commands with the ports of the test.
 documented_commands() {
-    sed -n -e "s/-h primary -p 6379/-p $(redis_port primary)/p" -e "s/-h s1 -p 26379/-p $(redis_port s1)/p" \
-        "$ROOT/docs/servers.md"
+    PAGE=docs/servers.md example failover |
+        sed "s/-h primary -p 6379/-p $(redis_port primary)/; s/-h s1 -p 26379/-p $(redis_port s1)/"
 }
 
 # start_jobs: starts 20 different jobs within two seconds, and fails if one of the runs does.
@@ -47,6 +49,7 @@ start_jobs() {
     start_servers
     runs holder long
     run -0 sh -c "$(documented_commands)"
+    assert_line_output '^AUTH failed' # these Sentinels have no password
     start_jobs
     wait_until 20000 names_master s2 "$(redis_port replica)"
     start_jobs
@@ -56,4 +59,15 @@ start_jobs() {
     reap holder
     assert_status 0
     assert_no_stderr
+}
+
+@test "the documented commands do not start a failover if the primary refuses the pause or hangs" {
+    redis_start primary --tcp --requirepass secret
+    redis_start s1 --tcp
+    run -1 sh -c "$(documented_commands)"
+    assert_line_output NOAUTH
+    redis_freeze primary
+    REDISCLI_AUTH=secret run -124 sh -c "$(documented_commands)"
+    # s1 is an ordinary server, which would count the command SENTINEL as an error.
+    refute_line_in "$(rcli_at s1 info errorstats)" '^errorstat'
 }
