@@ -48,6 +48,7 @@ assert_explained() {
     redislock --unlock --force --done nightly-report
     "${line[@]}" true
     assert_explained 'the job was already done'
+    assert_status 0
     assert_field skipped '2 gave up because the lock was not free'
 }
 

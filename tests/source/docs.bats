@@ -125,7 +125,7 @@ try() {
 
 # Prints the keys in redislock.conf(5) with their examples, as lines KEY=VALUE.
 keys_of_conf() {
-    section redislock.conf.5 KEYS | grep '^REDISLOCK_'
+    PAGE=redislock.conf.5 example keys | grep '^REDISLOCK_'
 }
 
 # Prints the options that can be set, as lines LONG VARIABLE.
@@ -292,7 +292,7 @@ fields_of_scripts() {
 
 # Prints the words of the ACL rule in the manual page.
 acl_of_man() {
-    section redislock-admin.8 PERMISSIONS | sed -n '/^ACL SETUSER/,/^\.Ed/p' | sed '/^\.Ed/d' | tr -s ' \n' '\n'
+    PAGE=redislock-admin.8 example acl | tr -s ' \n' '\n'
 }
 
 @test "the ACL in the manual page contains all commands that redislock and its scripts use, and no others" {
@@ -524,6 +524,10 @@ code_of_documents() {
     cat "$README" "$ROOT"/docs/*.md | sed -n '/^ *```sh$/,/^ *```$/p' | sed '/^ *```/d' >"$BATS_TEST_TMPDIR/examples.sh"
     [[ -s $BATS_TEST_TMPDIR/examples.sh ]]
     bash -n "$BATS_TEST_TMPDIR/examples.sh"
+}
+
+@test "a test runs every block of commands, unless tests/blocks-not-run gives a reason" {
+    "$ROOT/tests/tools/blocks"
 }
 
 @test "the links in the documents lead to existing files" {
