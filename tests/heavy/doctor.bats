@@ -64,3 +64,16 @@ rewriting_start() {
         assert_line_output '^failure .*; use redis\+cluster://'
     done
 }
+
+@test "--doctor finds the one primary of a cluster that needs no login" {
+    local node
+    cluster_start 0
+    for node in n1 n2 n3; do
+        rcli_at "$node" acl setuser cron on '>secret' allkeys allchannels +@all
+    done
+    rcli_at n1 acl setuser default resetkeys
+    rcli_at n3 acl setuser default resetkeys
+    URL=redis+cluster://127.0.0.1:$(redis_port n1) REDISCLI_AUTH=secret run -0 lock --doctor --user cron
+    assert_equal "$(awk '$1 == "server" { node = $2 } /^warning +everybody/ { print node }' <<<"$output")" \
+        "redis://127.0.0.1:$(redis_port n2)"
+}
