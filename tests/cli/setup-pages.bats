@@ -81,7 +81,7 @@ rules_of_manual() {
 
 @test "the user of docs/setup.md has the permissions of the manual" {
     diff -u <(rules_of_manual | sort -u) \
-        <(sed -n '/^user cron/,/[^\\]$/p' "$ROOT/docs/setup.md" | tr -s ' \\' '\n' | sed '1,/password)$/d' | sort -u)
+        <(sed -n '/^user cron/,/[^\\]$/p' "$ROOT/docs/setup.md" | tr -s '\\ ' '\n' | sed '1,/password)$/d' | sort -u)
 }
 
 @test "a suitable existing server needs only the user, which cannot access the keys of other programs" {

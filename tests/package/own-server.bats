@@ -220,3 +220,18 @@ both_hosts_asked() {
     assert_equal "$(find "$FILE_ROOM"/{server,web}/home/deploy -name runs -exec cat {} +)" deploy
     assert_equal "$(find "$FILE_ROOM"/{server,web} -xdev -type f -name mail -exec cat {} +)" ''
 }
+
+@test "a host moves to an existing server without TLS, as in docs/servers.md" {
+    local commands
+    commands=$(example host | sed '/redislock\.crt/d; s#rediss://cache.internal:6380#redis://cache.internal:6390#')
+    on server 'mkdir existing && systemd-run --quiet --unit existing --property Type=notify redis-server --port 6390 \
+        --dir ~/existing --appendonly yes --requirepass other --supervised systemd'
+    on server "REDISCLI_AUTH=other redis-cli -p 6390 acl setuser cron on '>ours' '~lock:*' '&lock:*' +@all"
+    on web 'crontab -r' deploy
+    on web 'mv /etc/redislock.conf /etc/redislock.conf.old && mv /etc/redislock.password /etc/redislock.password.old &&
+        echo ours >redislock.password'
+    on web "$commands"
+    # The success has stayed on the old server.
+    run -0 on web 'redislock --once 1h done -- echo again' deploy
+    assert_output again
+}
