@@ -8,7 +8,7 @@ tools := $(patsubst tests/tools/%.c,$(BUILD)/tools/%,$(wildcard tests/tools/*.c)
 
 .PHONY: tests test-tools
 tests: all $(unit_tests) test-tools
-test-tools: $(tools)
+test-tools: $(tools) sweep-tools
 
 $(BUILD)/obj/unit/%.o: tests/unit/%.c $(flags) | $(BUILD)/lua/scripts.h
 	@mkdir -p $(@D)
@@ -60,7 +60,7 @@ selected := $(patsubst tests/unit/%.c,$(BUILD)/unit/%,$(foreach file,$(TESTS),$(
 
 # The longest suites start first; otherwise the other jobs would wait for them at the end.
 longest := $(patsubst %,tests/heavy/%.bats,cluster ticks compat-lines cron hiredis1 dist inject valgrind) \
-	$(call named,sentinel quorum quorum-hold faults-hold attach server-errors once queue-outages waiting late-success \
+	$(call named,sequences sentinel quorum quorum-hold faults-hold attach server-errors once queue-outages waiting late-success \
 	security subscription descendants queue docs connect tls quorum-returns permissions watchdog)
 in_order := $(filter $(selected),$(longest)) $(filter-out $(longest),$(selected))
 

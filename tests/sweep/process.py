@@ -10,7 +10,8 @@ from typing import Any
 class Process:
     def __init__(self, words: list[str], **options: Any) -> None:
         self._child = subprocess.Popen(words, **options)
-        self._pidfd = os.pidfd_open(self._child.pid)
+        self.pid = self._child.pid
+        self._pidfd = os.pidfd_open(self.pid)
         self.ended = asyncio.Event()
         asyncio.get_running_loop().add_reader(self._pidfd, self._reap)
 
@@ -21,8 +22,12 @@ class Process:
         self.ended.set()
 
     async def status(self) -> int:
-        """Waits for the end, and returns the exit status as a shell would."""
         await self.ended.wait()
+        return self.exit_status
+
+    @property
+    def exit_status(self) -> int:
+        """Returns the status of an ended process as a shell would."""
         status = self._child.returncode
         return status if status >= 0 else 128 - status
 

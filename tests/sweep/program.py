@@ -25,8 +25,6 @@ class Program:
             raise FileNotFoundError(f"{self.library} is missing; run 'make sweep-tools'")
         self.help = subprocess.run([path, "--help"], capture_output=True, text=True, check=True).stdout
         self.scripts = {file.stem: file.read_bytes() for file in path.parent.glob("lua/*.lua")}
-        if not self.scripts:
-            raise FileNotFoundError(f"the scripts of the build are not in {path.parent}/lua")
         self._names = {text: name for name, text in self.scripts.items()}
         self._names |= {hashlib.sha1(text).hexdigest().encode(): name for name, text in self.scripts.items()}
 
@@ -38,7 +36,8 @@ class Program:
 class Run:
     """Output, messages and events share one pipe, which keeps them in order."""
 
-    def __init__(self, words: list[str], environment: dict[str, str], on_job: Callable[["Run"], None] | None) -> None:
+    def __init__(self, words: list[str], environment: dict[str, str], on_job: Callable[["Run"], None] | None,
+                 command: tuple[str, ...] = ("-c", JOB)) -> None:
         """Without `on_job`, this is a command of an administrator, which has neither a job nor events."""
         self.events: list[str] = []
         self.lines: list[str] = []
@@ -52,7 +51,7 @@ class Run:
         self._output, output = os.pipe()
         job_input, self._input = os.pipe()
         if on_job:
-            words = [words[0], "--status-fd", str(output), *words[1:], "-c", JOB]
+            words = [words[0], "--status-fd", str(output), *words[1:], *command]
         self.process = Process(words, env=environment, stdin=job_input, stdout=output, stderr=output, pass_fds=[output])
         os.close(output)
         os.close(job_input)

@@ -1,0 +1,76 @@
+"""The servers. All sequences share them, each with a name of its own."""
+
+import asyncio
+import itertools
+import math
+from pathlib import Path
+
+from program import Program
+from proxy import Period, Proxy
+from server import CLUSTER_PORT, NETWORK, PORT, SETTINGS, Server
+from sites import ClusterSite
+
+LAYOUTS = ["one", "quorum", "cluster"]
+MANY_CLIENTS = ["maxclients 2000"]
+CLUSTER_SLOTS = ["0 5460", "5461 10922", "10923 16383"]
+NOWHERE = "127.100."  # instead of NETWORK; nothing listens there
+_networks = itertools.cycle(f"127.{number}." for number in range(104, 255))
+
+
+class Servers:
+    def __init__(self, folder: Path) -> None:
+        self.independent = [Server(folder, SETTINGS + MANY_CLIENTS) for _ in range(3)]
+        self.nodes = [Server(folder, ClusterSite.settings + MANY_CLIENTS) for _ in CLUSTER_SLOTS]
+
+    async def start(self) -> None:
+        await asyncio.gather(*(server.start() for server in self.independent + self.nodes))
+        for epoch, (node, slots) in enumerate(zip(self.nodes, CLUSTER_SLOTS), 1):
+            await node.ask(f"CLUSTER ADDSLOTSRANGE {slots}")
+            await node.ask(f"CLUSTER SET-CONFIG-EPOCH {epoch}")
+        for node, other in itertools.combinations(self.nodes, 2):
+            await node.ask(f"CLUSTER MEET {other.address} {PORT} {CLUSTER_PORT}")
+
+    async def node_of(self, key: str) -> Server:
+        for node in self.nodes:
+            await node.wait_for("cluster_state:ok", "CLUSTER INFO")
+        slot = int(await self.nodes[0].ask("CLUSTER KEYSLOT", key.encode()))
+        return next(node for node, slots in zip(self.nodes, CLUSTER_SLOTS) if slot <= int(slots.split()[1]))
+
+    def close(self) -> None:
+        for server in self.independent + self.nodes:
+            server.close()
+
+
+class Route:
+    """How the runs of one sequence reach their servers. One server of a quorum is behind a proxy."""
+
+    def __init__(self, program: Program, layout: str, servers: Servers, position: int) -> None:
+        self._is_cluster = layout == "cluster"
+        self._servers = servers
+        self._named = {"one": [servers.independent[position]], "quorum": servers.independent,
+                       "cluster": [servers.nodes[position]]}[layout]
+        self.weak = self._named[position] if layout == "quorum" else None
+        self._proxy = Proxy(program, lambda request: request.forward())
+        self._proxy.network = next(_networks) if self.weak else ""
+
+    async def homes(self, key: str) -> list[Server]:
+        """Returns the servers that store the key."""
+        return [await self._servers.node_of(key)] if self._is_cluster else self._named
+
+    def words(self, without_weak: bool = False, is_cut_off: bool = False) -> list[str]:
+        words = []
+        for server in self._named:
+            address = self._proxy.route(server) if server is self.weak else server.address
+            if is_cut_off:
+                address = server.address.replace(NETWORK, NOWHERE)
+            if not (without_weak and server is self.weak):
+                words += ["-u", f"redis{'+cluster' * self._is_cluster}://{address}:{PORT}"]
+        return words + ["--connect-timeout", "100ms"] * is_cut_off
+
+    def switch_weak(self, is_down: bool) -> None:
+        self._proxy.outage = Period(math.inf if is_down else 0)
+        if is_down:
+            self._proxy.reset_links()
+
+    def close(self) -> None:
+        self._proxy.close()

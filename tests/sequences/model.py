@@ -1,0 +1,397 @@
+"""The rules of one lock, from the manual pages and docs/guarantees.md. Each public method is an operation."""
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+
+from moments import LONG, Ambiguous, Clock, Moment
+from record import Record
+from runs import MISSING_JOB, Options, Run
+
+HELD, UNAVAILABLE, OTHER_SLOTS, LOST, TOO_LONG, NOT_FOUND, KILLED, TERMINATED = 75, 69, 78, 79, 124, 127, 137, 143
+FAILURE_DELAY_MS = 60_000
+
+
+@dataclass(eq=False)
+class Holder:
+    run: Run | None  # None for another program
+    until: Moment | None = None  # None while the lock is renewed
+    is_residue: bool = False
+    is_missing: bool = False  # its key was deleted, and it may not have restored it yet
+    has_record: bool = True  # false after all keys were deleted
+
+    @property
+    def mode(self) -> str:
+        return self.run.options.mode if self.run else "exclusive"
+
+
+@dataclass
+class Pause:
+    host: str
+    start: Moment
+    until: Moment
+
+
+class Model:
+    def __init__(self, is_quorum: bool, unit_ms: int) -> None:
+        self.is_quorum = is_quorum
+        self.clock = Clock(unit_ms)
+        self.runs: list[Run] = []
+        self.holders: list[Holder] = []
+        self.paused: Pause | None = None
+        self.record = Record()
+        self.one_is_down = False  # one server of the quorum
+        self.one_has_missed = False  # this server has missed requests
+        self.admin_status = 0  # of the last command of an administrator
+        self.outcomes: Counter[str] = Counter()
+
+    @property
+    def now(self) -> Moment:
+        return self.clock.now
+
+    @property
+    def waiters(self) -> list[Run]:
+        return [run for run in self.runs if run.is_waiting]
+
+    @property
+    def jobs(self) -> list[Run]:
+        return [run for run in self.runs if run.is_running]
+
+    @property
+    def has_missing_key(self) -> bool:
+        return any(holder.is_missing for holder in self.holders)
+
+    @property
+    def has_new_holder(self) -> bool:
+        """In its first second, a holder cannot be woken."""
+        return any(run.turn and self._after_start(run, self.clock.unit_ms).ms > self.now.ms for run in self.jobs)
+
+    # --- Runs ---
+
+    def start(self, options: Options) -> None:
+        run = Run(len(self.runs), options, self.now)
+        ahead = self.waiters
+        self.runs.append(run)
+        if options.is_cut_off:
+            self._start_without_server(run)
+            return
+        users = [*ahead, *(holder.run for holder in self.holders if holder.run)]
+        has_other_slots = any((other.options.slots or 1) != (options.slots or 1) for other in users)
+        if self._ends_without_job(run):
+            if self.has_missing_key or has_other_slots:
+                raise Ambiguous  # the manual does not say which check comes first
+            return
+        if not ahead:  # otherwise the new run leaves the decision to the waiters
+            self.renew()
+        if has_other_slots:
+            if not all(holder.has_record for holder in self.holders):
+                raise Ambiguous  # the number of slots was in the record
+            self._exit(run, OTHER_SLOTS, "other slots", message=True)
+        elif self._has_room(run) and (self.is_quorum or not ahead):
+            self._acquire(run)
+        else:
+            self.record.add_request(run, "held", "paused" if self.paused else None)
+            if not options.wait_ms:
+                self._skip(run, "skipped in a pause" if self.paused else "skipped")
+
+    def end_job(self, number: int, status: int) -> None:
+        self._end(self.runs[number], status, "success" if status == 0 else "failure")
+
+    def terminate(self, number: int) -> None:
+        run = self.runs[number]
+        if run.is_waiting:
+            self._exit(run, TERMINATED, "TERM to a waiter")
+        else:
+            self._end(run, 0 if run.options.traps_term else TERMINATED, "TERM to a job", was_signalled=True)
+
+    def kill(self, number: int) -> None:
+        run = self.runs[number]
+        run.may_warn |= run.is_running  # the watchdog process
+        run.was_killed_in_queue = run.is_waiting
+        if holder := self._holder_of(run):
+            self._need_keys()
+            lease = self.now.plus(run.options.ttl_ms, early_ms=run.options.ttl_ms // 3)
+            holder.until = _latest(lease, self._after_start(run, run.options.min_hold_ms))
+        self._exit(run, KILLED, "KILL to a waiter" if run.is_waiting else "KILL to a job")
+        if run.was_killed_in_queue and any(map(self._has_room, self.waiters[:1])):
+            raise Ambiguous  # the next waiter notices this with its next request, after up to 20 s
+
+    def _start_without_server(self, run: Run) -> None:
+        run.messages.append("no server")
+        if run.options.on_error == "run" and not run.options.attempts:
+            self.outcomes["job without a server"] += 1
+            self._start_job(run)
+        elif run.options.on_error == "skip":
+            self._exit(run, 0, "skipped without a server")
+        else:
+            self._exit(run, UNAVAILABLE, "no server")
+
+    def _ends_without_job(self, run: Run) -> bool:
+        """Applies --once and --attempts."""
+        options = run.options
+        if self.record.is_done(run, self.clock):
+            self.record.add_request(run, "done")
+            success = self.record.use_once().success
+            first = success.run.options if success and success.run else options
+            is_other_job = first.once_ms != options.once_ms or (
+                first.host == options.host and first.command != options.command)
+            self._exit(run, 0, "done" if run.requested == self.now else "done after a wait", message=is_other_job)
+        elif options.attempts and self.record.attempts_of(run, self.clock) >= options.attempts and not any(
+                holder.run and holder.run.options.once_ms and not holder.is_residue for holder in self.holders):
+            self.record.add_request(run, "not started", "exhausted")
+            self._exit(run, _conflict_status(run), "no attempt left", message=not options.quiet)
+        return run.status is not None
+
+    def _has_room(self, run: Run) -> bool:
+        mode = run.options.mode
+        if self.paused or any(holder.mode != mode for holder in self.holders):
+            return False
+        return mode == "shared" or len(self.holders) < (run.options.slots or 1)
+
+    def _skip(self, run: Run, outcome: str) -> None:
+        self.record.skips += 1
+        self._exit(run, _conflict_status(run), outcome, message=not run.options.quiet)
+
+    def _acquire(self, run: Run) -> None:
+        self.outcomes[f"{run.options.mode} lock" + ("" if run.requested == self.now else " after a wait")] += 1
+        run.turn = 1 + max(other.turn for other in self.runs)
+        self._start_job(run)
+        if run.has_job:
+            self.holders.append(Holder(run))
+            self.record.add_request(run, "started")
+            if run.options.once_ms:
+                self.record.add_attempt(run, self.clock)
+        else:
+            self.record.add_request(run, "not started")
+            self.record.add_unstarted(run, self.now)
+
+    def _start_job(self, run: Run) -> None:
+        run.started = self.now
+        if run.options.command == MISSING_JOB:
+            self._exit(run, NOT_FOUND, "missing command", message=True)
+            return
+        for other in self.jobs:
+            other.beside.add(run.number)
+            run.beside.add(other.number)
+        run.has_job = True
+
+    def _end(self, run: Run, status: int, outcome: str, was_signalled: bool = False) -> None:
+        self._exit(run, status, outcome)
+        if not run.turn:
+            return
+        counts = status == 0 and not was_signalled and not run.has_lost
+        if run.options.once_ms and status == 0 and not counts:
+            self.outcomes["success that does not count"] += 1
+            run.messages.append("not counted")
+        self.record.add_end(run, self.now, status, counts)
+        if holder := self._holder_of(run):
+            self._need_keys()
+            delay_ms = min(FAILURE_DELAY_MS, (run.options.once_ms or 0) // 10) if not counts else 0
+            holder.until = _latest(self._after_start(run, run.options.min_hold_ms), self._after_start(run, delay_ms))
+            holder.is_residue = True
+            if holder.until.ms <= self.now.ms:
+                self.holders.remove(holder)
+
+    def _exit(self, run: Run, status: int, outcome: str, message: bool = False) -> None:
+        run.status = status
+        self.outcomes[outcome] += 1
+        if message:
+            run.messages.append(outcome)
+
+    def _holder_of(self, run: Run) -> Holder | None:
+        return next((holder for holder in self.holders if holder.run is run), None)
+
+    def _after_start(self, run: Run, ms: int | None) -> Moment:
+        assert run.started
+        return run.started.plus(ms or 0)
+
+    def _lose(self, run: Run) -> None:
+        run.has_lost = True
+        run.messages.append("lost lock")
+        if run.options.on_lost == "warn":
+            self.outcomes["job continues without its lock"] += 1
+        else:
+            self._end(run, LOST, "job stopped without its lock")
+
+    # --- Administrators ---
+
+    def pause(self, host: str, ms: int) -> None:
+        self._need_keys()
+        self.admin_status = 0
+        self.paused = Pause(host, self.now, self.now.plus(ms))
+
+    def resume(self) -> None:
+        self._need_keys()
+        self.admin_status = 0
+        self.outcomes["--resume"] += self.paused is not None
+        self.paused = None
+
+    def unlock(self, marks_done: bool) -> None:
+        self._need_keys()
+        self._need_listeners()
+        self.admin_status = 0
+        removed, self.holders = self.holders, []
+        for holder in removed:
+            self.outcomes["--unlock"] += 1
+            if holder.run and not holder.is_residue:
+                if holder.mode == "exclusive":
+                    self.record.add_unlocked(holder.run)
+                if holder.run.is_running:
+                    self._lose(holder.run)
+        if marks_done:
+            self.record.mark_done(None, self.now)
+            self.record.use_once().may_have_failure = any(holder.run and holder.run.has_lost for holder in removed)
+
+    def reset(self) -> None:
+        self._need_keys()
+        if self.one_is_down:
+            self.admin_status = UNAVAILABLE
+        elif any(not holder.is_residue for holder in self.holders):
+            self.admin_status = HELD
+        elif self.one_has_missed:
+            raise Ambiguous  # this server may have a holder whose end it has missed
+        else:
+            self.admin_status = 0
+            self.outcomes["--reset"] += self.record.attempts > 0
+            self.record.reset()
+
+    # --- Servers and other programs ---
+
+    def delete_key(self) -> None:
+        """Deletes the key of the lock, which does not contain shared holders, slots or the pause."""
+        self._delete([holder for holder in self.holders if holder.mode == "exclusive"])
+
+    def delete_all_keys(self) -> None:
+        if self.waiters or any(run.has_lost for run in self.jobs):
+            raise Ambiguous
+        self._delete(list(self.holders))
+        self.outcomes["all keys deleted"] += 1
+        for holder in self.holders:
+            holder.has_record = False
+        self.paused, self.record = None, Record()
+
+    def set_foreign_key(self, ms: int) -> None:
+        """Another program overwrites the key, and the holder's next renewal is due."""
+        self._need_keys()
+        self._need_listeners()
+        for holder in [holder for holder in self.holders if holder.mode == "exclusive"]:
+            if holder.run and (holder.until or holder.run.options.on_lost == "warn" or self.is_quorum and self.waiters):
+                raise Ambiguous  # whether this run counts as unreported depends on the next request
+            self.holders.remove(holder)
+            if holder.run:
+                self._lose(holder.run)
+        self.outcomes["another program's key"] += 1
+        self.holders.insert(0, Holder(None, self.now.plus(ms)))
+
+    def renew(self) -> None:
+        """The next renewal of the holders is due."""
+        for holder in self.holders:
+            if holder.run and holder.is_missing:
+                holder.is_missing = False
+                holder.run.messages += [] if self.is_quorum else ["restored"]
+                self.outcomes["lock restored"] += 1
+                self.record.restore_attempt(holder.run)
+
+    def switch_one_server(self, is_down: bool) -> None:
+        self._need_keys()
+        self.outcomes["one server is back"] += not is_down
+        self.one_is_down, self.one_has_missed = is_down, True
+
+    def _delete(self, holders: list[Holder]) -> None:
+        self._need_listeners()
+        for holder in holders:
+            if holder.run and holder.until is None and holder.run.options.ttl_ms == LONG and not self.one_has_missed:
+                holder.is_missing = holder.run.may_warn = True
+            elif holder.run is None or not self.waiters and holder.is_residue:
+                self.holders.remove(holder)
+            else:
+                raise Ambiguous  # the next renewal or request may come at any time
+
+    def _need_keys(self) -> None:
+        if self.has_missing_key:
+            raise Ambiguous
+
+    def _need_listeners(self) -> None:
+        if self.has_new_holder:
+            raise Ambiguous
+
+    # --- Time ---
+
+    def pass_time(self, ms: int) -> None:
+        """Lets time pass, at most until the next timer."""
+        timers = self.timers()
+        if not timers or timers[0][0].ms > self.now.ms + ms:
+            self.clock.now = self.now.plus(ms)
+            return
+        self.clock.now, action = timers[0]
+        if timers[1:] and any(self.clock.is_near(moment) for moment, _ in timers[1:]):
+            raise Ambiguous
+        action()
+
+    def timers(self) -> list[tuple[Moment, Callable[[], None]]]:
+        """Returns what will happen without a further step, in its order."""
+        timers: list[tuple[Moment, Callable[[], None]]] = []
+        if self.paused:
+            timers.append((self.paused.until, self._end_pause))
+        timers += [(holder.until, partial(self._expire, holder)) for holder in self.holders if holder.until]
+        for run in self.waiters:
+            timers.append((run.requested.plus(run.options.wait_ms or 0), partial(self._skip, run, "wait timed out")))
+        for run in self.jobs:
+            if run.options.max_runtime_ms:
+                timers.append((self._after_start(run, run.options.max_runtime_ms), partial(self._stop, run)))
+        return sorted(timers, key=lambda timer: timer[0].ms)
+
+    @property
+    def is_steady(self) -> bool:
+        """If this is false, a timer is so near that the only possible step is to wait for it."""
+        return not any(self.clock.is_near(moment) for moment, _ in self.timers())
+
+    def races(self) -> list[tuple[Moment, Moment]]:
+        """Returns pairs of a step and a later moment. The expected results depend on the order of each pair."""
+        present = Moment(self.now.ms, self.clock.steps - 1)
+        return self.clock.order + [(present, moment) for moment, _ in self.timers() if not self.clock.is_near(moment)]
+
+    def _end_pause(self) -> None:
+        self.outcomes["end of a pause"] += 1
+        self.paused = None
+
+    def _expire(self, holder: Holder) -> None:
+        self.holders.remove(holder)
+        if holder.run:
+            self.outcomes["end of a delay" if holder.is_residue else "end of a crashed lease"] += 1
+            if not holder.is_residue and holder.mode == "exclusive":
+                self.record.add_crash(holder.run)
+
+    def _stop(self, run: Run) -> None:
+        run.messages.append("--max-runtime")
+        self._end(run, TOO_LONG, "--max-runtime")
+
+    # --- Each operation ---
+
+    def apply(self, operation: str, *arguments: object) -> None:
+        self.clock.begin_step()
+        waiters = self.waiters
+        getattr(self, operation)(*arguments)
+        self._serve_waiters()
+        if self.record.once and any(run.options.once_ms for run in waiters):
+            self.record.once.request = None  # a waiter may repeat its request at any time
+
+    def _serve_waiters(self) -> None:
+        """Gives the lock to the waiters in their order. A quorum has no order."""
+        while True:
+            waiters = [run for run in self.waiters if not self._ends_without_job(run)]
+            ready = [run for run in (waiters if self.is_quorum else waiters[:1]) if self._has_room(run)]
+            if not ready:
+                return
+            if len(ready) > 1:
+                raise Ambiguous
+            self._acquire(ready[0])
+
+
+def _conflict_status(run: Run) -> int:
+    return HELD if run.options.conflict_status is None else run.options.conflict_status
+
+
+def _latest(*moments: Moment) -> Moment:
+    return max(moments, key=lambda moment: moment.ms)

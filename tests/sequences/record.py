@@ -1,0 +1,146 @@
+"""The record of a name: STATUS and JSON in redislock-admin(8), and ONCE PER TICK in redislock-recipes(7)."""
+
+from dataclasses import dataclass, field
+
+from moments import Ambiguous, Clock, Moment
+from runs import Run
+
+HISTORY_LENGTH = 20
+
+
+@dataclass
+class Entry:
+    run: Run
+    end: Moment | None = None
+    status: int | None = None
+    mark: str | None = None
+
+
+@dataclass
+class Success:
+    run: Run | None  # None after --unlock --done
+    end: Moment
+
+
+@dataclass
+class Once:
+    success: Success | None = None
+    done: Moment | None = None  # the request of the successful run, until --reset
+    failures: int = 0
+    may_have_failure: bool = False  # the job that --unlock --done has stopped reports before or after the mark
+    unreported: int = 0
+    request: tuple[Run, str, str | None] | None = None  # with its result and refusal; None if it is not certain
+    hosts: set[str] = field(default_factory=set)
+
+
+@dataclass
+class Record:
+    runs: int = 0
+    skips: int = 0
+    losses: int = 0
+    failures: int = 0
+    unreported: int = 0
+    history: list[Entry] = field(default_factory=list)  # the last start comes first
+    last_run: Entry | None = None
+    last_failure: Entry | None = None
+    plain_success: Success | None = None
+    once: Once | None = None
+    attempts: int = 0
+    tick: Moment | None = None  # the first request of the scheduled time for which the attempts count
+
+    @property
+    def success(self) -> Success | None:
+        """Returns the success that counts for --within and the metrics."""
+        return self.once.success if self.once else self.plain_success
+
+    def use_once(self) -> Once:
+        self.once = self.once or Once()
+        return self.once
+
+    def is_done(self, run: Run, clock: Clock) -> bool:
+        return self.once is not None and _is_same_job(self.once.done, run, clock)
+
+    def attempts_of(self, run: Run, clock: Clock) -> int:
+        return self.attempts if _is_same_job(self.tick, run, clock) else 0
+
+    def add_request(self, run: Run, result: str, refusal: str | None = None) -> None:
+        if run.options.once_ms:
+            self.use_once().request = run, result, refusal
+            self.use_once().hosts.add(run.options.host)
+
+    def add_attempt(self, run: Run, clock: Clock) -> None:
+        self.attempts = self.attempts_of(run, clock) + 1
+        if self.attempts == 1:
+            self.tick = run.requested
+        run.attempt = self.attempts, self.tick
+
+    def restore_attempt(self, run: Run) -> None:
+        if run.attempt:
+            self.attempts, self.tick = run.attempt
+
+    def add_unstarted(self, run: Run, now: Moment) -> None:
+        self.failures += 1
+        self.last_failure = self._add(Entry(run, now, 127, "unstarted"))
+
+    def add_unlocked(self, run: Run) -> None:
+        self._add(Entry(run, mark="unlocked"))
+
+    def add_crash(self, run: Run) -> None:
+        self.unreported += 1
+        if run.options.once_ms:
+            self._requested_once().unreported += 1
+        self._add(Entry(run))
+
+    def add_end(self, run: Run, now: Moment, status: int, counts: bool) -> None:
+        """`counts` is true if the run has succeeded by the rules of --once."""
+        self.runs += 1
+        self.losses += run.has_lost
+        is_uncounted = run.options.once_ms and status == 0 and not counts
+        entry = self._add(Entry(run, now, status, "uncounted" if is_uncounted else None))
+        self.last_run = _last(self.last_run, entry)
+        if status != 0 or is_uncounted:
+            self.failures += 1
+            self.last_failure = _last(self.last_failure, entry)
+        if not run.options.once_ms:
+            if status == 0:
+                self.plain_success = Success(run, now)
+        elif counts:
+            self.mark_done(run, now)
+        else:
+            self._requested_once().failures += 1
+
+    def mark_done(self, run: Run | None, now: Moment) -> None:
+        once = self.use_once()
+        once.success, once.done = Success(run, now), run.requested if run else now
+        once.failures, once.may_have_failure = 0, False
+
+    def reset(self) -> None:
+        self.attempts, self.tick = 0, None
+        if self.once:
+            self.once.done = None
+
+    def _requested_once(self) -> Once:
+        if self.once is None:
+            raise Ambiguous  # the request of this run was deleted
+        return self.once
+
+    def _add(self, entry: Entry) -> Entry:
+        entries = [entry, *(other for other in self.history if other.run is not entry.run)]
+        self.history = sorted(entries, key=lambda other: -other.run.turn)[:HISTORY_LENGTH]
+        return entry
+
+
+def _last(stored: Entry | None, new: Entry) -> Entry:
+    """A run that has lost its lock does not replace a later one."""
+    if stored is None or not new.run.has_lost:
+        return new
+    if stored.run.started == new.run.started:
+        raise Ambiguous
+    return stored if stored.run.turn > new.run.turn else new
+
+
+def _is_same_job(first: Moment | None, run: Run, clock: Clock) -> bool:
+    """A run belongs to the time at which it was started, however long it waits."""
+    if first is None or not run.options.once_ms:
+        return False
+    return not clock.has_reached(first.plus(run.options.once_ms), at=run.requested)

@@ -1,0 +1,6 @@
+#!/bin/sh
+# The job reports its start, and ends when it reads its exit status. With the argument `trap`, it answers TERM with 0.
+[ "${1-}" != trap ] || trap 'exit 0' TERM
+echo "job $$ ${REDISLOCK_FENCE-0}"
+read -r status
+exit "$status"

@@ -1,0 +1,128 @@
+"""The operations of the model, with the real program and real servers."""
+
+import asyncio
+import contextlib
+import signal
+from pathlib import Path
+
+from generator import ADMIN
+from layouts import Route
+from model import Model
+from program import Program, Run
+from runs import JOB, Options
+from server import PASSWORD, USER, Server
+
+OTHER_KEYS = ["state", "queue", "holders", "leases"]
+
+
+class World:
+    """`model` has the state before the operation."""
+
+    def __init__(self, program: Program, route: Route, name: str, model: Model) -> None:
+        self.program, self.route, self.name, self.model = program, route, name, model
+        self.runs: list[Run] = []
+        self.overlaps: list[tuple[int, int]] = []  # a job, and one that was running at its start
+        self.admin_status = 0
+        self.is_idle = False
+        self._key = f"lock:{name}"
+        self._channel = f"lock:{{{self._key}}}:holders"
+
+    async def start(self, options: Options) -> None:
+        command = [str(Path(__file__).with_name(JOB)) if options.command == JOB else options.command]
+        words = [*self.route.words(is_cut_off=options.is_cut_off), *options.words(), self.name]
+        self.runs.append(Run(self._words(words), self._environment(options.host), self._on_job,
+                             ("--", *command, *["trap"] * options.traps_term)))
+
+    async def end_job(self, number: int, status: int) -> None:
+        self.runs[number].end_job(status)
+
+    async def terminate(self, number: int) -> None:
+        self.runs[number].process.send(signal.SIGTERM)
+
+    async def kill(self, number: int) -> None:
+        self.runs[number].process.send(signal.SIGKILL)
+
+    async def pause(self, host: str, ms: int) -> None:
+        await self._administer("--pause", f"{ms}ms", host=host)
+
+    async def resume(self) -> None:
+        await self._administer("--resume")
+
+    async def unlock(self, marks_done: bool) -> None:
+        await self._until_holders_listen()
+        await self._administer("--unlock", "--force", *["--done"] * marks_done)
+
+    async def reset(self) -> None:
+        if self.model.one_is_down:
+            self.admin_status, _ = await self.ask("--connect-timeout", "100ms", "--reset", self.name, asks_all=True)
+        else:
+            await self._administer("--reset")
+
+    async def delete_key(self) -> None:
+        await self._until_holders_listen()
+        await self._ask_servers("DEL", self._key)
+
+    async def delete_all_keys(self) -> None:
+        await self._until_holders_listen()
+        await self._ask_servers("DEL", self._key, *(f"lock:{{{self._key}}}:{key}" for key in OTHER_KEYS))
+
+    async def set_foreign_key(self, ms: int) -> None:
+        await self._until_holders_listen()
+        await self._ask_servers("SET", self._key, "4711-some-random-token", "PX", str(ms))
+        await self.renew()
+
+    async def renew(self) -> None:
+        """A message in this channel causes a renewal at once."""
+        await self._ask_servers("PUBLISH", self._channel, "renew")
+
+    async def switch_one_server(self, is_down: bool) -> None:
+        self.route.switch_weak(is_down)
+
+    async def pass_time(self, ms: int) -> None:
+        self.is_idle = True
+        await asyncio.sleep(ms / 1000)
+        self.is_idle = False
+
+    async def ask(self, *words: str, host: str = ADMIN, asks_all: bool = False) -> tuple[int, list[str]]:
+        """Leaves out a server that is down, because the command would wait for it."""
+        servers = self.route.words(without_weak=self.model.one_is_down and not asks_all)
+        with contextlib.closing(Run(self._words([*servers, *words]), self._environment(host), None)) as run:
+            return await run.finish(), run.lines
+
+    async def close(self) -> None:
+        for run in self.runs:
+            run.close()
+        for run in self.runs:
+            await run.process.status()
+        self.route.close()
+
+    async def _administer(self, *words: str, host: str = ADMIN) -> None:
+        self.admin_status, _ = await self.ask(*words, self.name, host=host)
+
+    def _words(self, words: list[str]) -> list[str]:
+        return [str(self.program.path), "--user", USER, *words]
+
+    def _environment(self, host: str) -> dict[str, str]:
+        return {"LD_PRELOAD": str(self.program.library), "ASAN_OPTIONS": "verify_asan_link_order=0",
+                "SWEEP_HOST": host, "REDISCLI_AUTH": PASSWORD, "REDISLOCK_CONFIG": "/dev/null", "TZ": "UTC0",
+                "PATH": "/usr/bin:/bin"}
+
+    def _on_job(self, run: Run) -> None:
+        self.overlaps += [(self.runs.index(run), number) for number, other in enumerate(self.runs)
+                          if other is not run and other.job_is_running]
+
+    async def _homes(self) -> list[Server]:
+        return await self.route.homes(self._key)
+
+    async def _ask_servers(self, command: str, *arguments: str) -> None:
+        words = [argument.encode() for argument in arguments]
+        await asyncio.gather(*(server.ask(command, *words) for server in await self._homes()))
+
+    def _count_listeners(self) -> int:
+        return sum(run.turn > 0 for run in self.model.jobs)
+
+    async def _until_holders_listen(self) -> None:
+        for server in await self._homes():
+            while server is not self.route.weak and self._count_listeners() > int(
+                    (await server.ask("PUBSUB NUMSUB", self._channel.encode()))[1]):
+                await asyncio.sleep(0.05)
