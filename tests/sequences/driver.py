@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 
 from compare import difference
 from model import Model
+from moments import LONG
 from program import Run as RealRun
 from reports import Pair, Reports
 from runs import Run
@@ -21,7 +22,7 @@ class Difference(Exception):
 
 
 class TooSlow(Difference):
-    """The steps have taken so long that a timer may have ended before them. So the model has no expectation."""
+    """The steps have taken so long that a timer or a lease may have ended. So the model has no expectation."""
 
 
 class Driver:
@@ -89,10 +90,16 @@ class Driver:
         for number, other in self.world.overlaps if self.model.is_steady else []:
             if other not in self.model.runs[number].beside:
                 raise Difference(f"the job of run {number} has started while that of run {other} was running")
+        started = sorted((run for run in self.model.runs if run.turn and run.has_job), key=lambda run: run.turn)
+        fences = [fence for run in started if (fence := self.world.runs[run.number].fence)]
+        if fences != sorted(set(fences)):
+            raise Difference(f"the fencing tokens do not rise: {fences}")
         return next(filter(None, missing), None)
 
     def _compare_run(self, run: Run, real: RealRun) -> str | None:
         who, has_ended = f"run {run.number}", "closed" in real.events and real.process.ended.is_set()
+        if "lost" in real.events and not run.has_lost and run.options.ttl_ms < LONG:
+            raise TooSlow(f"{who} has lost its lock")
         if run.status is None and not self.model.is_steady:  # the next timer may already have changed its state
             return None if {"job", "waiting", "closed"} & set(real.events) else f"{who} has not begun"
         if "job" in real.events and not run.has_job:

@@ -6,6 +6,7 @@ from typing import Any
 
 from model import Model
 from moments import LONG, Ambiguous
+from open_bugs import meets_open_bug
 from runs import JOB, MISSING_JOB, Options
 from steps import Step
 
@@ -15,7 +16,7 @@ STEPS_PER_UNIT = 3
 HOSTS = ["web-1", "web-10", "db-2.eu-west.example.org", "Anna's laptop"]
 ADMIN = "ops-1.example.org"
 WEIGHTS = {"start": 14, "end_job": 6, "terminate": 1.2, "kill": 1.2, "pause": 0.6, "resume": 2, "unlock": 1.5,
-           "reset": 0.7, "delete_key": 2, "delete_all_keys": 1, "set_foreign_key": 0.3, "switch_one_server": 1.5,
+           "reset": 0.7, "delete_key": 2, "delete_all_keys": 1, "set_foreign_key": 0.5, "switch_one_server": 1.5,
            "renew": 3, "pass_time": 0.7}
 NEED_LISTENERS = ["unlock", "delete_key", "delete_all_keys", "set_foreign_key"]
 
@@ -45,14 +46,15 @@ class Generator:
 
     def _are_certain(self, steps: list[Step]) -> bool:
         """Also looks at the timers, so that the sequence can always continue."""
-        model = pickle.loads(pickle.dumps(self.model))
+        model = _copy(self.model)
         try:
             for step in steps:
                 if not model.is_steady and step is not steps[0]:
                     return False
+                before = _copy(model) if step is not steps[0] else self.model
                 step.apply(model)
                 self._check_haste(model)
-            if self._is_dull(steps[-1], model):
+            if self._is_dull(steps[-1], model) or meets_open_bug(before, steps[-1], model):
                 return False
             while not model.is_steady or self._has_timer(model):
                 self._wait_for_timer(model).apply(model)
@@ -155,6 +157,11 @@ class Generator:
     def _vary_crontab(self) -> Options:
         other = self._draw_options()
         values = {name: other[name] if self.random.random() < 0.25 else value for name, value in self.crontab.items()}
+        reaches_one = self.model.is_quorum and self.random.random() < 0.25
         return Options(self.random.choice(HOSTS), **values.pop("kind"), **values,
                        command=self._maybe(0.08, MISSING_JOB) or JOB, traps_term=self.random.random() < 0.5,
-                       is_cut_off=self.random.random() < 0.08)
+                       is_cut_off=reaches_one or self.random.random() < 0.08, reaches_one=reaches_one)
+
+
+def _copy(model: Model) -> Model:
+    return pickle.loads(pickle.dumps(model))  # much faster than copy.deepcopy

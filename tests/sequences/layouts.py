@@ -57,15 +57,16 @@ class Route:
         """Returns the servers that store the key."""
         return [await self._servers.node_of(key)] if self._is_cluster else self._named
 
-    def words(self, without_weak: bool = False, is_cut_off: bool = False) -> list[str]:
-        words = []
-        for server in self._named:
-            address = self._proxy.route(server) if server is self.weak else server.address
-            if is_cut_off:
-                address = server.address.replace(NETWORK, NOWHERE)
-            if not (without_weak and server is self.weak):
-                words += ["-u", f"redis{'+cluster' * self._is_cluster}://{address}:{PORT}"]
-        return words + ["--connect-timeout", "100ms"] * is_cut_off
+    def words(self, without_weak: bool = False) -> list[str]:
+        return self._urls([self._proxy.route(server) if server is self.weak else server.address
+                           for server in self._named if not (without_weak and server is self.weak)])
+
+    def cut_off_words(self, reaches_weak: bool) -> list[str]:
+        return self._urls([server.address if reaches_weak and server is self.weak
+                           else server.address.replace(NETWORK, NOWHERE) for server in self._named])
+
+    def _urls(self, addresses: list[str]) -> list[str]:
+        return [f"--url=redis{'+cluster' * self._is_cluster}://{address}:{PORT}" for address in addresses]
 
     def switch_weak(self, is_down: bool) -> None:
         self._proxy.outage = Period(math.inf if is_down else 0)

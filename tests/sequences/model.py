@@ -43,8 +43,10 @@ class Model:
         self.record = Record()
         self.one_is_down = False  # one server of the quorum
         self.one_has_missed = False  # this server has missed requests
+        self.one_has_extra = False  # this server has had requests that the others have missed
         self.admin_status = 0  # of the last command of an administrator
         self.outcomes: Counter[str] = Counter()
+        self._earlier_timers: list[Moment] = []  # those before the last operation
 
     @property
     def now(self) -> Moment:
@@ -114,18 +116,27 @@ class Model:
             lease = self.now.plus(run.options.ttl_ms, early_ms=run.options.ttl_ms // 3)
             holder.until = _latest(lease, self._after_start(run, run.options.min_hold_ms))
         self._exit(run, KILLED, "KILL to a waiter" if run.is_waiting else "KILL to a job")
-        if run.was_killed_in_queue and any(map(self._has_room, self.waiters[:1])):
-            raise Ambiguous  # the next waiter notices this with its next request, after up to 20 s
 
     def _start_without_server(self, run: Run) -> None:
         run.messages.append("no server")
-        if run.options.on_error == "run" and not run.options.attempts:
+        is_refused = run.options.reaches_one and self._ask_one_server(run)
+        if run.options.on_error == "run" and not run.options.attempts and not is_refused:
             self.outcomes["job without a server"] += 1
             self._start_job(run)
         elif run.options.on_error == "skip":
             self._exit(run, 0, "skipped without a server")
         else:
             self._exit(run, UNAVAILABLE, "no server")
+
+    def _ask_one_server(self, run: Run) -> bool:
+        """Returns true if this server answers that the lock is held."""
+        self._need_keys()
+        if self.one_has_missed or run.options.attempts or self.record.is_done(run, self.clock) or any(
+                moment.ms < self.now.ms + 4 * self.clock.unit_ms for moment, _ in self.timers()):
+            raise Ambiguous  # this run waits for the other servers
+        self.one_has_extra = True
+        self.outcomes["only one server answers"] += 1
+        return not self._has_room(run)
 
     def _ends_without_job(self, run: Run) -> bool:
         """Applies --once and --attempts."""
@@ -139,6 +150,8 @@ class Model:
             self._exit(run, 0, "done" if run.requested == self.now else "done after a wait", message=is_other_job)
         elif options.attempts and self.record.attempts_of(run, self.clock) >= options.attempts and not any(
                 holder.run and holder.run.options.once_ms and not holder.is_residue for holder in self.holders):
+            if self.one_has_missed and not self.one_is_down:
+                raise Ambiguous  # this server may still have the lock of the last attempt
             self.record.add_request(run, "not started", "exhausted")
             self._exit(run, _conflict_status(run), "no attempt left", message=not options.quiet)
         return run.status is not None
@@ -289,7 +302,8 @@ class Model:
         for holder in self.holders:
             if holder.run and holder.is_missing:
                 holder.is_missing = False
-                holder.run.messages += [] if self.is_quorum else ["restored"]
+                if not self.is_quorum:  # an open bug: with a quorum, there is no warning
+                    holder.run.messages.append("restored")
                 self.outcomes["lock restored"] += 1
                 self.record.restore_attempt(holder.run)
 
@@ -350,7 +364,8 @@ class Model:
     def races(self) -> list[tuple[Moment, Moment]]:
         """Returns pairs of a step and a later moment. The expected results depend on the order of each pair."""
         present = Moment(self.now.ms, self.clock.steps - 1)
-        return self.clock.order + [(present, moment) for moment, _ in self.timers() if not self.clock.is_near(moment)]
+        moments = self._earlier_timers + [moment for moment, _ in self.timers()]
+        return self.clock.order + [(present, moment) for moment in moments if not self.clock.is_near(moment)]
 
     def _end_pause(self) -> None:
         self.outcomes["end of a pause"] += 1
@@ -372,6 +387,7 @@ class Model:
     def apply(self, operation: str, *arguments: object) -> None:
         self.clock.begin_step()
         waiters = self.waiters
+        self._earlier_timers = [moment for moment, _ in self.timers()]
         getattr(self, operation)(*arguments)
         self._serve_waiters()
         if self.record.once and any(run.options.once_ms for run in waiters):

@@ -5,16 +5,19 @@ Each method of `Reports` runs one command, and returns the expected and the actu
 
 import json
 import re
+import time
 from typing import Any
 
 from compare import ANY, AnyOrder, Between
 from model import HELD, Holder, Model
+from moments import LONG
 from record import Entry, Once, Success
 from runs import Run
 from stopwatch import Stopwatch
 from world import World
 
 Pair = tuple[Any, Any]
+MARGIN_MS = 300
 KINDS = {"exclusive": "held", "shared": "shared", "slots": "slot"}
 
 
@@ -34,8 +37,10 @@ class Reports:
         killed = [self._process(run)["pid"] for run in self.model.runs if run.was_killed_in_queue]
         for lock in locks:
             lock["waiters"] = [waiter for waiter in lock["waiters"] if waiter["pid"] not in killed]
-        return ({"exit status": HELD * self._is_held, "locks": [self._lock()] * max(len(locks), 1)},
-                {"exit status": status, "locks": locks})
+        slots = [holder["slot"] for holder in locks[0]["holders"] if holder.get("slot")]
+        return ({"exit status": HELD * self._is_held, "locks": [self._lock()] * len(locks),
+                 "slots": sorted(set(slots))},
+                {"exit status": status, "locks": locks, "slots": sorted(slots)})
 
     async def status_text(self) -> Pair:
         """With a quorum, this is the only report of the combined record."""
@@ -59,13 +64,18 @@ class Reports:
                 {"exit status": status, "rows": rows})
 
     async def within(self) -> Pair:
-        """Asks for a duration that ends shortly before or long after the last success."""
-        success, now = self.model.record.success, self.model.now
-        age_ms = now.ms - success.end.ms if success else 0
-        is_too_old = age_ms >= self.model.clock.unit_ms and self.model.clock.steps % 2 == 0
-        status, _ = await self.world.ask("--status", "--within", f"{age_ms - 100}ms" if is_too_old else "26h",
-                                         self.world.name)
-        return 2 if success is None or is_too_old else 0, status
+        """Asks for a duration that is a little longer or shorter than the age of the last success."""
+        success, duration_ms, expected = self.model.record.success, LONG, 2
+        if self.model.one_has_missed and self.model.record.once and self.model.record.plain_success:
+            return ANY, None  # this success counts on a server that has missed every use of --once
+        if success:
+            age = self.stopwatch.age(self._end_of(success))
+            is_too_old = age.low > 1 and self.model.clock.steps % 3 == 0
+            duration_ms, expected = (int(age.low), 2) if is_too_old else (int(age.high) + MARGIN_MS, 0)
+        began = time.monotonic()
+        status, _ = await self.world.ask("--status", "--within", f"{duration_ms}ms", self.world.name)
+        is_late = success and time.monotonic() - began > MARGIN_MS / 1000
+        return Between(expected, 2) if is_late else expected, status
 
     async def metrics(self) -> Pair:
         status, lines = await self.world.ask("--list", "--metrics", self.world.name + "*")
@@ -97,8 +107,8 @@ class Reports:
         return Between(len(self._queue), len(self._queue) + sum(run.was_killed_in_queue for run in self.model.runs))
 
     def _complete(self, servers: list[Any]) -> list[Any]:
-        """Leaves out the part of a server that has missed requests."""
-        has_weak = self.model.one_has_missed and not self.model.one_is_down
+        """Leaves out the part of a server that has had other requests than the rest."""
+        has_weak = (self.model.one_has_missed or self.model.one_has_extra) and not self.model.one_is_down
         return [part for index, part in enumerate(servers) if not (has_weak and index == self._weak)]
 
     # --- --list ---

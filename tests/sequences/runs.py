@@ -31,6 +31,7 @@ class Options:
     command: str = JOB
     traps_term: bool = False  # the job answers TERM with status 0
     is_cut_off: bool = False  # the run cannot reach the servers
+    reaches_one: bool = False  # with is_cut_off: it reaches one server of the quorum
 
     @property
     def mode(self) -> str:
@@ -48,7 +49,7 @@ class Options:
 
     def __str__(self) -> str:
         remarks = {"the command is missing": self.command == MISSING_JOB, "the job traps TERM": self.traps_term,
-                   "it cannot reach the servers": self.is_cut_off}
+                   "it cannot reach the servers": self.is_cut_off, "except one": self.reaches_one}
         return "; ".join([f"on '{self.host}' with {' '.join(self.words())}", *filter(remarks.get, remarks)])
 
 

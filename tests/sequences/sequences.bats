@@ -6,23 +6,20 @@
 
 load ../lib/common
 
-sequences() {
-    "$BATS_TEST_DIRNAME/run" --program "$REDISLOCK_BIN" --tools "${REDISLOCK_TOOLS%/*}/sweep" "$@" 3>&- 4>&-
-}
-
 setup() {
     common_setup
     ! is_static || skip 'optional: the names of the hosts come from a shared library'
+    PLAY=("$BATS_TEST_DIRNAME/run" --tools "${REDISLOCK_TOOLS%/*}/sweep")
 }
 
 @test "random sequences have the results that the manual describes" {
-    sequences
+    "${PLAY[@]}" --program "$REDISLOCK_BIN"
 }
 
 @test "a difference is printed with the seed and the steps" {
     printf '#!/bin/sh\necho chatter >&2\nexec "%s" "$@"\n' "$REDISLOCK_BIN" >"$ROOM/talks"
     chmod +x "$ROOM/talks"
-    REDISLOCK_BIN=$ROOM/talks run sequences 0
+    run "${PLAY[@]}" --program "$ROOM/talks" 0
     assert_status 1
     assert_line_output 'FAIL: seed 0'
     assert_line_output ' 1. '

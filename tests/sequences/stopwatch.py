@@ -29,6 +29,10 @@ class Stopwatch:
     def duration(self, start: Moment, end: Moment) -> Between:
         return Between(self.earliest(end) - self.latest(start), self.latest(end) - self.earliest(start))
 
+    @staticmethod
+    def age(time_ms: Between) -> Between:
+        return Between(_real_ms() - time_ms.high, _real_ms() - time_ms.low)
+
     def may_have_come(self, moment: Moment, by: Moment) -> bool:
         """Returns true if the moment may have come by the end of a step, or by now if this step is not over."""
         real_ms = by.ms + self._drifts[by.step + 1] if by.step + 1 < len(self._drifts) else _real_ms()

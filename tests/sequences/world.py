@@ -29,7 +29,11 @@ class World:
 
     async def start(self, options: Options) -> None:
         command = [str(Path(__file__).with_name(JOB)) if options.command == JOB else options.command]
-        words = [*self.route.words(is_cut_off=options.is_cut_off), *options.words(), self.name]
+        servers = self.route.words()
+        if options.is_cut_off:
+            timeout_ms = self.model.clock.unit_ms if options.reaches_one else 100
+            servers = [*self.route.cut_off_words(options.reaches_one), "--connect-timeout", f"{timeout_ms}ms"]
+        words = [*servers, *options.words(), self.name]
         self.runs.append(Run(self._words(words), self._environment(options.host), self._on_job,
                              ("--", *command, *["trap"] * options.traps_term)))
 
