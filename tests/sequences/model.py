@@ -84,6 +84,7 @@ class Model:
             if self.has_missing_key or has_other_slots:
                 raise Ambiguous  # the manual does not say which check comes first
             return
+        is_split = self.is_quorum and self.has_missing_key  # the holder restores its lock on one server after another
         if not ahead:  # otherwise the new run leaves the decision to the waiters
             self.renew()
         if has_other_slots:
@@ -94,7 +95,10 @@ class Model:
             self._acquire(run)
         else:
             self.record.add_request(run, "held", "paused" if self.paused else None)
+            if is_split and self.record.once:
+                self.record.once.request = None
             if not options.wait_ms:
+                self.record.doubtful_skips += is_split
                 self._skip(run, "skipped in a pause" if self.paused else "skipped")
 
     def end_job(self, number: int, status: int) -> None:

@@ -37,6 +37,7 @@ class Once:
 class Record:
     runs: int = 0
     skips: int = 0
+    doubtful_skips: int = 0  # a server of a quorum may not have counted these
     losses: int = 0
     failures: int = 0
     unreported: int = 0

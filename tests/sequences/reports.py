@@ -49,7 +49,7 @@ class Reports:
         shown = dict(match.groups() for line in lines if (match := re.fullmatch(r"  (\w+(?: \w+)*)  +(.*)", line)))
         counts = {label: [int(number) for number in re.findall(r"\d+", shown.get(label, ""))] + [0, 0, 0]
                   for label in ("runs", "failures", "no report")}
-        return ({"runs": [record.runs, record.skips, record.losses], "failures": record.failures,
+        return ({"runs": [record.runs, self._skips, record.losses], "failures": record.failures,
                  "no report": record.unreported},
                 {"runs": counts["runs"][:3], "failures": counts["failures"][0], "no report": counts["no report"][0]})
 
@@ -106,6 +106,10 @@ class Reports:
     def _waiting(self) -> Between:
         return Between(len(self._queue), len(self._queue) + sum(run.was_killed_in_queue for run in self.model.runs))
 
+    @property
+    def _skips(self) -> Between:
+        return Between(self.model.record.skips - self.model.record.doubtful_skips, self.model.record.skips)
+
     def _complete(self, servers: list[Any]) -> list[Any]:
         """Leaves out the part of a server that has had other requests than the rest."""
         has_weak = (self.model.one_has_missed or self.model.one_has_extra) and not self.model.one_is_down
@@ -143,7 +147,7 @@ class Reports:
             "holding": len(model.holders), "holders": AnyOrder([self._holder(holder) for holder in model.holders]),
             "waiting": self._waiting,
             "waiters": [{"mode": run.options.mode, **self._process(run)} for run in self._queue],
-            "runs": record.runs, "skips": record.skips, "losses": record.losses, "failures": record.failures,
+            "runs": record.runs, "skips": self._skips, "losses": record.losses, "failures": record.failures,
             "unreported": record.unreported, "history": [self._entry(entry) for entry in record.history],
             "last_run": record.last_run and self._entry(record.last_run),
             "last_failure": record.last_failure and self._entry(record.last_failure),
