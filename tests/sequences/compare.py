@@ -24,8 +24,18 @@ class AnyOrder:
     patterns: list[Any]
 
 
+@dataclass
+class OneOf:
+    """A list in which at least one item matches."""
+
+    pattern: Any
+
+
 def difference(pattern: Any, value: Any, path: str) -> str | None:
     """Describes the first difference."""
+    if isinstance(pattern, OneOf):
+        texts = [difference(pattern.pattern, item, path) for item in value]
+        return texts[0] if all(texts) else None
     if isinstance(pattern, AnyOrder) and isinstance(value, list) and len(value) == len(pattern.patterns):
         rest = list(value)
         for part in pattern.patterns:

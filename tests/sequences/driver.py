@@ -26,10 +26,10 @@ class TooSlow(Difference):
 
 
 class Driver:
-    def __init__(self, model: Model, world: World, position: int) -> None:
+    def __init__(self, model: Model, world: World) -> None:
         self.model, self.world = model, world
         self.stopwatch = Stopwatch(model.clock)
-        self.reports = Reports(model, world, self.stopwatch, position)
+        self.reports = Reports(model, world, self.stopwatch)
         self.played: list[str] = []
         self._deadline = 0.0
 

@@ -43,7 +43,6 @@ class Model:
         self.record = Record()
         self.one_is_down = False  # one server of the quorum
         self.one_has_missed = False  # this server has missed requests
-        self.one_has_extra = False  # this server has had requests that the others have missed
         self.admin_status = 0  # of the last command of an administrator
         self.outcomes: Counter[str] = Counter()
         self._earlier_timers: list[Moment] = []  # those before the last operation
@@ -138,7 +137,6 @@ class Model:
         if self.one_has_missed or run.options.attempts or self.record.is_done(run, self.clock) or any(
                 moment.ms < self.now.ms + 4 * self.clock.unit_ms for moment, _ in self.timers()):
             raise Ambiguous  # this run waits for the other servers
-        self.one_has_extra = True
         self.outcomes["only one server answers"] += 1
         return not self._has_room(run)
 
@@ -258,7 +256,7 @@ class Model:
                     self._lose(holder.run)
         if marks_done:
             self.record.mark_done(None, self.now)
-            self.record.use_once().may_have_failure = any(holder.run and holder.run.has_lost for holder in removed)
+            self.record.use_once().doubtful_failures = sum(bool(one.run and one.run.has_lost) for one in removed)
 
     def reset(self) -> None:
         self._need_keys()
@@ -293,8 +291,8 @@ class Model:
         self._need_keys()
         self._need_listeners()
         for holder in [holder for holder in self.holders if holder.mode == "exclusive"]:
-            if holder.run and (holder.until or holder.run.options.on_lost == "warn" or self.is_quorum and self.waiters):
-                raise Ambiguous  # whether this run counts as unreported depends on the next request
+            if holder.run and (holder.until or holder.run.options.on_lost == "warn" or self.waiters):
+                raise Ambiguous  # the results depend on the time of the next request
             self.holders.remove(holder)
             if holder.run:
                 self._lose(holder.run)

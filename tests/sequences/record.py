@@ -27,7 +27,7 @@ class Once:
     success: Success | None = None
     done: Moment | None = None  # the request of the successful run, until --reset
     failures: int = 0
-    may_have_failure: bool = False  # the job that --unlock --done has stopped reports before or after the mark
+    doubtful_failures: int = 0  # runs that had lost the lock, and may have ended before the success
     unreported: int = 0
     request: tuple[Run, str, str | None] | None = None  # with its result and refusal; None if it is not certain
     hosts: set[str] = field(default_factory=set)
@@ -103,17 +103,19 @@ class Record:
             self.failures += 1
             self.last_failure = _last(self.last_failure, entry)
         if not run.options.once_ms:
-            if status == 0:
+            if status == 0 and self.last_run is entry:
                 self.plain_success = Success(run, now)
         elif counts:
             self.mark_done(run, now)
+        elif run.has_lost and self._requested_once().success:
+            self._requested_once().doubtful_failures += 1
         else:
             self._requested_once().failures += 1
 
     def mark_done(self, run: Run | None, now: Moment) -> None:
         once = self.use_once()
         once.success, once.done = Success(run, now), run.requested if run else now
-        once.failures, once.may_have_failure = 0, False
+        once.failures = once.doubtful_failures = 0
 
     def reset(self) -> None:
         self.attempts, self.tick = 0, None

@@ -1,6 +1,7 @@
 """What --status, --list, --within and the metrics must show, by redislock-admin(8).
 
-Each method of `Reports` runs one command, and returns the expected and the actual result.
+Each method of `Reports` runs one command, and returns the expected and the actual result. With a quorum, one server
+must show the expected state, because each of them may have missed a request.
 """
 
 import json
@@ -8,7 +9,7 @@ import re
 import time
 from typing import Any
 
-from compare import ANY, AnyOrder, Between
+from compare import ANY, AnyOrder, Between, OneOf
 from model import HELD, Holder, Model
 from moments import LONG
 from record import Entry, Once, Success
@@ -22,9 +23,8 @@ KINDS = {"exclusive": "held", "shared": "shared", "slots": "slot"}
 
 
 class Reports:
-    def __init__(self, model: Model, world: World, stopwatch: Stopwatch, position: int) -> None:
+    def __init__(self, model: Model, world: World, stopwatch: Stopwatch) -> None:
         self.model, self.world, self.stopwatch = model, world, stopwatch
-        self._weak = position
 
     async def status_json(self) -> Pair:
         status, lines = await self.world.ask("--status", "--json", self.world.name)
@@ -33,12 +33,12 @@ class Reports:
         except ValueError:
             return "JSON", lines
         if self.model.is_quorum:
-            locks = [server["locks"][0] for server in self._complete(locks)]
+            locks = [server["locks"][0] for server in locks]
         killed = [self._process(run)["pid"] for run in self.model.runs if run.was_killed_in_queue]
         for lock in locks:
             lock["waiters"] = [waiter for waiter in lock["waiters"] if waiter["pid"] not in killed]
         slots = [holder["slot"] for holder in locks[0]["holders"] if holder.get("slot")]
-        return ({"exit status": HELD * self._is_held, "locks": [self._lock()] * len(locks),
+        return ({"exit status": HELD * self._is_held, "locks": OneOf(self._lock()),
                  "slots": sorted(set(slots))},
                 {"exit status": status, "locks": locks, "slots": sorted(slots)})
 
@@ -56,11 +56,11 @@ class Reports:
     async def listing(self) -> Pair:
         """The pattern makes --list search the servers."""
         status, lines = await self.world.ask("--list", self.world.name + "*")
-        tables = self._complete("\n".join(lines).split("\n\n"))
+        tables = "\n".join(lines).split("\n\n")
         rows = [self._row(table) for table in tables]
         row = {"HOLDER": self._holder_cell(), "WAIT": self._waiting, "LAST RUN": self._last_run_cell()}
         is_listed = self._is_held or self.model.record.history or self.model.record.once
-        return ({"exit status": 0, "rows": [row if is_listed else ANY] * len(rows)},
+        return ({"exit status": 0, "rows": OneOf(row if is_listed else ANY)},
                 {"exit status": status, "rows": rows})
 
     async def within(self) -> Pair:
@@ -109,11 +109,6 @@ class Reports:
     @property
     def _skips(self) -> Between:
         return Between(self.model.record.skips - self.model.record.doubtful_skips, self.model.record.skips)
-
-    def _complete(self, servers: list[Any]) -> list[Any]:
-        """Leaves out the part of a server that has had other requests than the rest."""
-        has_weak = (self.model.one_has_missed or self.model.one_has_extra) and not self.model.one_is_down
-        return [part for index, part in enumerate(servers) if not (has_weak and index == self._weak)]
 
     # --- --list ---
 
@@ -189,7 +184,7 @@ class Reports:
         return {
             "success": success and {"host": success.run.options.host if success.run else ANY,
                                     "end": self._end_of(success)},
-            "failures": Between(once.failures, once.failures + once.may_have_failure),
+            "failures": Between(once.failures, once.failures + once.doubtful_failures),
             "unreported": once.unreported, "attempts": self.model.record.attempts,
             "request": {"host": request[0].options.host, "result": request[1], "refusal": request[2]}
             if request else ANY,

@@ -51,7 +51,7 @@ class Sequence:
         model = Model(is_quorum, unit_ms)
         route = Route(self._program, self.layout, self._servers, self.position)
         world = self._world = World(self._program, route, f"{self._stem}-{unit_ms}{self._ending}", model)
-        driver = Driver(model, world, self.position)
+        driver = Driver(model, world)
         self.played, self.outcomes = driver.played, model.outcomes
         try:
             await route.homes(world.name)  # this waits until the cluster is ready
