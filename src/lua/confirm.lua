@@ -2,7 +2,7 @@
 -- attempts of these servers. Any two majorities have a server in common, so the next run gets even larger ones.
 --
 -- KEYS  1 to 4 as in lib/base.lua
--- Reply {"OK", the last fencing token of this server} | {"GONE"}
+-- Reply {"OK", the last fencing token of this server, its last_unlock} | {"GONE"}
 local run = {
   vote = ARGV[2],
   value = ARGV[3], -- differs from the vote only in the fencing token
@@ -41,7 +41,7 @@ local function confirm()
   if run.window > 0 then
     raise_attempts(us, run.attempt, run.first_age, run.window)
   end
-  return {'OK', largest}
+  return {'OK', largest, last_unlock()}
 end
 
 return replace_vote() and confirm()

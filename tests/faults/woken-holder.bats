@@ -129,21 +129,24 @@ assert_next_job_is_alone() { # [OPTION]...
     assert_next_job_is_alone
 }
 
-# timing: --unlock must reach the second server within a second.
-# bats test_tags=timing
-@test "a holder does not survive an --unlock that reaches the servers of a quorum one after the other" {
+@test "a holder does not survive an --unlock that reaches the servers of a quorum slowly" {
     servers_start 3
-    hold_all holder -t 10m job
-    await_listeners 1 s1 s2 s3
-    URL=unix://$(redis_sock s1) lock --unlock --force job
-    wait_until 10000 renewed holder 2
-    URL=unix://$(redis_sock s2) lock --unlock --force job
-    reap holder
-    assert_status 79
+    assert_slow_unlock_stops "$REDISLOCK_BIN"
+    assert_slow_unlock_stops "$REDISLOCK_BIN" --shared
 }
 
-# timing: --unlock must reach the third server within a second after the first.
-# bats test_tags=timing
+@test "an --unlock before its start does not keep a shared holder from returning to a server" {
+    servers_start 3
+    quorum --unlock --force job
+    hold_all holder -s -t 10m job
+    await_listeners 1 s1 s2 s3
+    rcli_at s1 del "$HOLDERS_CHANNEL" # the key of the shared holders
+    rcli_at s1 hincrby "$(state_key job)" fence 1 # as by a later shared holder
+    rcli_at s1 publish "$HOLDERS_CHANNEL" renew
+    wait_until 10000 holds_on s1 "$HOLDERS_CHANNEL"
+    let_go_quiet holder
+}
+
 @test "a holder does not survive an --unlock to which one server of a quorum does not answer" {
     servers_start 3
     hold_all holder -t 10m job

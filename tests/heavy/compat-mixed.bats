@@ -181,3 +181,30 @@ restore_together() {
         done
     done
 }
+
+@test "a holder does not survive the --unlock of a release that reaches the servers of a quorum slowly" {
+    local release
+    for release in $(releases_matching all); do
+        empty_servers
+        assert_slow_unlock_stops "$(release_program "$release")"
+    done
+    for release in $(releases_matching 0.3.0+); do
+        assert_slow_unlock_stops "$(release_program "$release")" --shared
+    done
+}
+
+@test "a holder returns to a server on which its key has expired, even after the vote of a release" {
+    local release
+    for release in $(releases_matching all); do
+        empty_servers
+        hold_all holder -t "$(lease 3000)" job
+        rcli_at s1 acl setuser other on '>secret' '~*' '&*' +@all
+        rcli_at s1 acl setuser default -evalsha
+        wait_until 10000 free_on s1 lock:job
+        REDISLOCK_USER=other REDISCLI_AUTH=secret run -69 "$(release_program "$release")" --connect-timeout 0.3 \
+            -u "unix://$(redis_sock s1)" -u "unix://$ROOM/no-s2" -u "unix://$ROOM/no-s3" job true
+        rcli_at s1 acl setuser default +evalsha
+        wait_until 10000 holds_on s1 lock:job
+        let_go_quiet holder
+    done
+}

@@ -36,3 +36,17 @@ assert_refused() {
     assert_no_output
     assert_status 75
 }
+
+# assert_slow_unlock_stops PROGRAM [OPTION]...: starts a job on the servers s1 to s3, and lets PROGRAM remove it from s1,
+# and several renewals later from s2. Asserts that the job does not return to s1, and is stopped.
+assert_slow_unlock_stops() {
+    hold_all holder -t 10m "${@:2}" job
+    await_listeners 1 s1 s2 s3
+    "$1" -u "unix://$(redis_sock s1)" --unlock --force job
+    rcli_at s1 publish "$HOLDERS_CHANNEL" renew # older versions do not
+    wait_until 10000 renewed holder $(($(renewals holder) + 4)) # it renews often while a server lacks the lock
+    "$1" -u "unix://$(redis_sock s2)" --unlock --force job
+    reap holder
+    assert_status 79
+    quorum --unlock --force job
+}

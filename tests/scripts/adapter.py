@@ -15,6 +15,7 @@ ITEMS = {
     "SLOTS": "slots",
     "MISSING": "number",
     "TAKEN": "value left",
+    "GONE": "last_unlock is_current",
 }
 # What redislock assumes if a reply ends before these items.
 OPTIONAL = {
@@ -66,7 +67,7 @@ def check(value: Run | str = "", *, fence: int | str = "") -> Request:
 
 
 def confirm(vote: Run, value: Run, *, once: int = 0, age: int = 0, attempt: int = 1, first_age: int = 0) -> Request:
-    return Request("confirm", [CLIENT_NOW, vote, value, TTL, once, age, attempt, first_age], "fence")
+    return Request("confirm", [CLIENT_NOW, vote, value, TTL, once, age, attempt, first_age], "fence last_unlock")
 
 
 def pause(duration: int) -> Request:
@@ -153,6 +154,10 @@ def other_slots(slots: int) -> Reply:
 
 def missing(number: int = 0) -> Reply:
     return dict(word="MISSING", number=number)
+
+
+def gone(**items: Any) -> Reply:
+    return GONE | items
 
 
 def taken(value: Run | str, **items: Any) -> Reply:

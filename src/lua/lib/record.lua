@@ -115,3 +115,8 @@ local function count(field)
   end
   copy[field] = digits(total)
 end
+
+-- Returns a number that each --unlock changes, or 0. Versions before 0.3.0 leave it as it is.
+local function last_unlock()
+  return tonumber(string.match(get_field(FIELD.unlock_id), '^%d+') or 0)
+end

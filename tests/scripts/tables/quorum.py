@@ -1,6 +1,6 @@
 """One server of a quorum: votes, CONFIRM, and holders that rejoin."""
 
-from adapter import GONE, OK, acquire, confirm, error, exhausted, held, ok, restore
+from adapter import GONE, OK, acquire, confirm, error, exhausted, gone, held, ok, restore
 from stored import (ANN, HOUR, LATER, LEFT, MINUTE, NOW, NO_LOCK, OTHER, PAST, PAST_0_2, PAUSED, TTL, US, YESTERDAY,
                     acquired, begun, data, held_by, holders, lock, no_report, noted, refused, requested, running_once,
                     waiting, written)
@@ -82,7 +82,7 @@ row("a running job that cannot rejoin stays in the record",
 
 row("the run begins with the fencing token of the majority",
     given=PAST | lock(US),
-    send=confirm(US, AGREED), reply=ok(fence=AGREED.fence),
+    send=confirm(US, AGREED), reply=ok(fence=AGREED.fence, last_unlock=0),
     then=acquired(AGREED))
 
 row("a crash of the run before is recorded",
@@ -105,6 +105,11 @@ row("a repeated confirmation does not begin the run again",
     send=confirm(US, AGREED, once=HOUR), reply=ok(fence=AGREED.fence),
     then=acquired(AGREED))
 
+row("the last --unlock is reported",
+    given=PAST | lock(US) | data(unlocked="4711:3:0:1"),
+    send=confirm(US, AGREED), reply=ok(last_unlock=4711),
+    then=acquired(AGREED))
+
 row("a lost vote is not confirmed",
     given=held_by(LATER),
     send=confirm(US, AGREED), reply=GONE)
@@ -124,3 +129,12 @@ row("the fencing token of the majority is restored",
 row("the unconfirmed vote of another run is no loss",
     given=begun(US) | lock(LATER),
     send=restore(US), reply=error("TRYAGAIN"))
+
+for event, stored, reply in (
+    ("--unlock", begun(US) | data(fence=NOW, unlocked="4711:3:0:1"), gone(last_unlock=4711, is_current=1)),
+    ("--unlock of a version before 0.3.0", begun(US) | data(fence=NOW), gone(last_unlock=0, is_current=1)),
+    ("a later run", begun(LATER), gone(last_unlock=0, is_current=0)),
+):
+    row(f"a refusal shows {event}",
+        given=stored,
+        send=restore(US), reply=reply)
