@@ -106,8 +106,29 @@ assert_doctor_warns() {
     redis_start
     run -0 lock --doctor
     assert_line_output '^ok .*can wake a holder'
-    for rule in -subscribe -unsubscribe -publish -pubsub resetchannels; do
+    for rule in -subscribe -unsubscribe -publish resetchannels; do
         acl_user $rule
         as_user assert_doctor_warns
     done
+}
+
+@test "a user who may not run PUBSUB can wake a holder, and --doctor reports this" {
+    redis_start
+    acl_user -pubsub
+    as_user run -0 lock --doctor
+    assert_line_output '^ok .*can wake a holder'
+    as_user run -0 lock job -- true # nobody listens
+    hold holder -t 10m job
+    await_listeners 1
+    rcli flushdb
+    as_user assert_refused
+}
+
+# Some servers refuse a command only in scripts.
+@test "--doctor wakes its holder from a script" {
+    redis_start
+    spawn monitor redis-cli -s "$SOCK" monitor
+    wait_for_line "$ROOM/monitor.out" '^OK'
+    run -0 lock --doctor
+    wait_for_line "$ROOM/monitor.out" 'lua\] "PUBLISH" ".*:holders" "renew"'
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/env bats
-# redislock with Kvrocks, which refuses SUBSCRIBE in transactions and has no ACL users. Debian has no package, so this
-# suite installs the one of conda-forge in build/servers, if the host has micromamba.
+# redislock with Kvrocks, which refuses SUBSCRIBE in transactions and PUBSUB in scripts, and has no ACL users. Debian has
+# no package, so this suite installs the one of conda-forge in build/servers, if the host has micromamba.
 
 load ../lib/common
 load ../lib/locks
 load ../lib/queue
 load ../lib/servers
 load ../lib/trouble
+load ../lib/listeners
 
 setup_file() {
     common_setup_file
@@ -72,11 +73,27 @@ kvrocks() {
     [[ ! -e $ROOM/order ]]
 }
 
+@test "after a flush, a new run wakes the holder, and --unlock stops it at once" {
+    hold holder -t 10m job
+    await_channel
+    rcli flushall
+    assert_refused
+    await_channel
+    lock --unlock --force job
+    reap holder
+    assert_status 79
+}
+
+await_channel() {
+    wait_until 10000 eval '[[ $(rcli pubsub channels) == "$HOLDERS_CHANNEL" ]]'
+}
+
 @test "--doctor names Kvrocks and reports that waiters poll" {
     run --separate-stderr lock --doctor
     assert_status 0
     assert_line_output '^ok +Kvrocks [0-9.]+, compatible with Redis'
     assert_line_output '^warning +waiters poll'
+    assert_line_output '^ok +a new run can wake a holder'
     assert_line_output '^ok +a shared lock can be acquired'
 }
 

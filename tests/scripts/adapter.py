@@ -114,6 +114,9 @@ def unlock(*values: Run | str, done_by: str = "") -> Request:
     return Request("unlock", [CLIENT_NOW, done_by, *values], "removed")
 
 
+WAKE_HOLDERS = Request("wake", [], "listens")
+
+
 # --- Replies ------------------------------------------------------------------------------------------
 # A row compares the items that these functions return.
 

@@ -5,7 +5,9 @@
 
 #include <string.h>
 
+#include "lock/keys.h"
 #include "redis/error.h"
+#include "redis/script.h"
 
 #define WAIT_MS 200
 #define ONCE_MS (60 * 60 * 1000)
@@ -118,24 +120,31 @@ static void try_waiting(struct trial *trial)
     lock_close(other);
 }
 
-static bool accepts(struct server *server, const char *const *words,
-                    const struct deadline *deadline)
+/* Uses a second connection and a script, as a new run does. Returns true if it finds a listener. */
+static bool wake_holder(const struct trial *trial, const struct deadline *deadline)
 {
+    struct server *server = server_open(&trial->settings.server);
+    struct keys keys;
     const struct reply *reply;
-    return server_ask(server, words, &reply, deadline) == NO_FAILURE && reply->kind != REPLY_ERROR;
+    int64_t listens = 0;
+    keys_make(&keys, trial->settings.prefix, trial->settings.name, "");
+    const struct script_call call = {.script = &SCRIPT_WAKE, .keys = keys.all};
+    if (server != NULL && script_run(server, &reply, deadline, &call) == NO_FAILURE &&
+        reply->count == 2)
+        (void)reply_number(&reply->items[1], &listens);
+    server_close(server);
+    return listens == 1;
 }
 
-/* The holder must be able to subscribe, and other runs to find and wake it. */
+/* The holder must be able to subscribe, and must receive the message of another run. */
 static void try_waking(const struct trial *trial, struct lock *lock)
 {
+    const struct reply *message;
     struct deadline deadline = deadline_sooner(doctor_deadline(trial->doctor), lock_renew_at(lock));
     (void)lock_listen(lock, &deadline);
-    const char *channel = server_channel(lock->server);
-    const char *const find[] = {"PUBSUB", "NUMSUB", channel, NULL};
-    const char *const wake[] = {"PUBLISH", channel, "renew", NULL};
     deadline = doctor_deadline(trial->doctor);
-    if (channel != NULL && accepts(lock->server, find, &deadline) &&
-        accepts(lock->server, wake, &deadline))
+    if (server_channel(lock->server) != NULL && wake_holder(trial, &deadline) &&
+        server_listen(lock->server, &message, &deadline) == NO_FAILURE)
         doctor_ok("a new run can wake a holder whose key is missing");
     else
         doctor_warn(

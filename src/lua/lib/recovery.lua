@@ -5,8 +5,13 @@ local RESTORE_TIME = 2000 -- after a shared or slot holder has restored its valu
 -- Asks the holders to renew the lock now, so that they restore it or stop their jobs. Their channel has the name of
 -- KEYS[4]. Returns true if one listens. That is only a hint, because anybody may have subscribed.
 local function wake_holders()
+  -- The reply to PUBLISH also counts subscribers by pattern. But Kvrocks refuses PUBSUB in scripts.
   local subscribers = redis.pcall('PUBSUB', 'NUMSUB', KEYS[4])
-  return not is_error(subscribers) and subscribers[2] > 0 and not is_error(redis.pcall('PUBLISH', KEYS[4], 'renew'))
+  if not is_error(subscribers) and subscribers[2] == 0 then
+    return false
+  end
+  local receivers = redis.pcall('PUBLISH', KEYS[4], 'renew')
+  return not is_error(receivers) and receivers > 0
 end
 
 -- FIELD.last_restore is "FENCE:GRANTED:TIME". At TIME, shared or slot holders had raised the last fencing token from

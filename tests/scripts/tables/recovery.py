@@ -1,7 +1,7 @@
 """Waking the holders of a missing lock, and restoring shared and slot holders."""
 
-from adapter import (GONE, LOAD_RESTORE, OK, READ_ONLY, acquire, held, held_by_seen, missing, ok, paused, release,
-                     restore, taken)
+from adapter import (GONE, LOAD_RESTORE, OK, READ_ONLY, WAKE_HOLDERS, acquire, held, held_by_seen, missing, ok, paused,
+                     release, restore, taken)
 from stored import (ANN, EMPTY, HOUR, LATER, LEFT, NOW, NO_HOLDERS, NO_WAITERS, OTHER, PAST, PAUSE, PAUSED, PREFIX,
                     SECOND, TOMBSTONE, TTL, US, YESTERDAY, acquired, begun, data, go, held_by, history, holders, lock,
                     no_report, reported, waiting, written)
@@ -24,6 +24,18 @@ for event, remains in {
         given=remains, subscribers=[CHANNEL],
         send=NEW_RUN, reply=missing(), messages=[WAKE])
 
+row("a new run wakes the holder if the user may not run PUBSUB",
+    given=begun(OTHER), subscribers=[CHANNEL], without="pubsub",
+    send=NEW_RUN, reply=missing(), messages=[WAKE])
+
+row("--doctor wakes a holder",
+    given=held_by(US), subscribers=[CHANNEL],
+    send=WAKE_HOLDERS, reply=ok(listens=1), messages=[WAKE])
+
+row("--doctor does not find a holder if the user may not run PUBLISH",
+    given=held_by(US), subscribers=[CHANNEL], without="publish",
+    send=WAKE_HOLDERS, reply=ok(listens=0))
+
 row("a subscriber does not matter after a reported end",
     given=PAST, subscribers=[CHANNEL],
     send=NEW_RUN, reply=ok(US.now),
@@ -32,7 +44,6 @@ row("a subscriber does not matter after a reported end",
 for reason, columns in {
     "nobody listens": dict(send=NEW_RUN),
     "the run has waited long enough": dict(send=acquire(US, yields_to="restoring"), subscribers=[CHANNEL]),
-    "the user may not run PUBSUB": dict(send=NEW_RUN, subscribers=[CHANNEL], without="pubsub"),
     "the user may not run PUBLISH": dict(send=NEW_RUN, subscribers=[CHANNEL], without="publish"),
     "the run has waited out the lease":
         dict(send=acquire(US, seen=OTHER, yields_to="listening"), subscribers=[CHANNEL], messages=[WAKE]),
