@@ -93,7 +93,8 @@ void client_close(struct client *client);
  * Sends commands in one write and reads their replies, which are valid until the next call. An
  * error reply is a reply, too: see client_refused. Disconnects on failure.
  *
- * Cancels a subscription, except that to link.channel if `delivers_late` is false.
+ * Cancels a subscription, except that to link.channel if `delivers_late` is false. If the server
+ * refuses this with BUSY, returns FAILURE_SCRIPT_RUNNING, and keeps connection and subscription.
  */
 enum failure client_call(struct client *client, const struct client_command *commands, int count,
                          const struct reply **replies, const struct deadline *deadline);
@@ -110,7 +111,7 @@ void client_subscribed(struct client *client);
 /* Does the same for a subscription that outlasts calls. `channel` must outlive the connection. */
 void client_keep_subscribed(struct client *client, const char *channel);
 
-/* Cancels any subscription. Disconnects on failure. */
+/* Cancels any subscription, unless the server replies BUSY. Disconnects on failure. */
 enum failure client_unsubscribe(struct client *client, const struct deadline *deadline);
 
 /*

@@ -20,11 +20,19 @@
 #include "redis/tls.h"
 #include "redis/url.h"
 
+/* How the kernel probes an idle connection (TCP keepalive). */
+enum connection_probes {
+    PROBES_NONE,
+    PROBES_OF_WAITER, /* the connection fails within a minute if the server does not respond */
+    PROBES_OF_HOLDER  /* it fails within seconds if the server's machine is back after a reset */
+};
+
 struct connection {
     int fd;                         /* -1: closed */
     struct resolve_address address; /* with TCP: where it was opened to */
     const struct tls_module *module;
     struct tls_session *session; /* NULL: without TLS */
+    enum connection_probes probes;
 };
 
 #define CONNECTION_CLOSED ((struct connection){.fd = -1})
@@ -50,11 +58,8 @@ bool connection_has_ended(const struct connection *connection);
 bool connection_leads_to(const struct connection *connection, const struct url *url,
                          const struct deadline *deadline);
 
-/*
- * If the server does not respond any more, the connection fails within a minute, even if nothing is
- * sent.
- */
-void connection_keep_alive(const struct connection *connection);
+/* Starts these probes, unless the connection has them already. */
+void connection_keep_alive(struct connection *connection, enum connection_probes probes);
 
 /* Sends all bytes. After an error, the server may have received some of them. */
 enum failure connection_send(struct connection *connection, const char *bytes, size_t length,

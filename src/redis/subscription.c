@@ -3,6 +3,12 @@
 
 #define AFTER_FLOOD_MS 60000
 
+/*
+ * A refusal may end: Redis 8.8 refuses SUBSCRIBE while its memory is full. If it does not end, each
+ * attempt adds to the server's ACL LOG. So the delay doubles each time.
+ */
+#define FIRST_DELAY_MS 500
+
 /* One may be lost to an outage. Two show a proxy that ignores pub/sub or closes the connection. */
 #define CONNECTIONS_LOST_MAX 2
 
@@ -33,8 +39,10 @@ static bool is_flooded(const struct client *client)
 bool subscription_is_due(const struct subscription *subscription, const struct primary *primary)
 {
     const struct client *client = &primary->client;
-    return client->link.channel == NULL && primary->connections > subscription->refused_until &&
-           !is_flooded(client) && client_is_connected(client);
+    bool is_refused = primary->connections == subscription->refused_on &&
+                      clock_boot_ms() < subscription->retry_ms;
+    return client->link.channel == NULL && primary->connections > subscription->avoided_until &&
+           !is_refused && !is_flooded(client) && client_is_connected(client);
 }
 
 bool subscription_try(struct subscription *subscription, struct primary *primary,
@@ -44,13 +52,17 @@ bool subscription_try(struct subscription *subscription, struct primary *primary
     if (client_is_connected(client) && subscribe(client, channel, deadline) == NO_FAILURE) {
         client_keep_subscribed(client, channel);
         subscription->connections_lost = 0;
+        subscription->delay_ms = 0;
         return true;
     }
-    subscription->refused_until = primary->connections;
-    if (client_is_connected(client))
+    if (client_is_connected(client)) {
+        subscription->refused_on = primary->connections;
+        subscription->delay_ms = clock_max(2 * subscription->delay_ms, FIRST_DELAY_MS);
+        subscription->retry_ms = clock_boot_ms() + subscription->delay_ms;
         return true;
-    if (++subscription->connections_lost >= CONNECTIONS_LOST_MAX)
-        subscription->refused_until++; /* the next connection is only for renewals */
+    }
+    if (++subscription->connections_lost >= CONNECTIONS_LOST_MAX) /* the next one only renews */
+        subscription->avoided_until = primary->connections + 1;
     return false;
 }
 

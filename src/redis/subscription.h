@@ -13,11 +13,14 @@
 
 /* Starts as zero. */
 struct subscription {
-    uint64_t refused_until; /* the number of the last connection on which not to try it */
+    uint64_t refused_on;    /* the number of the connection that has last refused it */
+    int64_t retry_ms;       /* when to try again on that connection (clock_boot_ms) */
+    int64_t delay_ms;       /* from the refusal to that time; 0 after a success */
+    uint64_t avoided_until; /* the number of the last connection on which not to try it at all */
     int connections_lost;   /* by the last attempts in a row */
 };
 
-/* Returns true if the connection has neither subscribed nor failed to, and there was no flood. */
+/* Returns true if the connection is not subscribed, and there was no recent refusal or flood. */
 bool subscription_is_due(const struct subscription *subscription, const struct primary *primary);
 
 /* These two return false if the connection is lost. */

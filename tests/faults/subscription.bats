@@ -3,6 +3,7 @@
 
 load ../lib/common
 load ../lib/locks
+load ../lib/servers
 load ../lib/trouble
 load ../lib/listeners
 
@@ -36,6 +37,78 @@ assert_doctor_warns() {
         rcli acl setuser job $rule
         assert_holder_survives 2
     done
+}
+
+# Redis 8.8 refuses SUBSCRIBE while its memory is full.
+@test "a holder subscribes when the server no longer refuses it" {
+    redis_start
+    acl_user -subscribe
+    as_user hold_with_events holder -t "$(lease 3000)" job
+    wait_until 10000 renewed holder 2
+    rcli acl setuser job +subscribe
+    await_listeners 1
+    rcli acl setuser job -subscribe
+    await_listeners 0
+    one_more_renewal holder
+    rcli acl setuser job +subscribe
+    await_listeners 1
+    let_go_quiet holder
+}
+
+# timing: the lease is short, so that there are many renewals.
+# bats test_tags=timing
+@test "a refused subscription is repeated, but less and less often" {
+    redis_start
+    acl_user -subscribe
+    as_user hold_with_events holder -t "$(lease 1000)" job
+    assert_holder_survives 9
+    assert_between "$(rcli info errorstats | sed -n 's/^errorstat_NOPERM:count=\([0-9]*\).*/\1/p')" 2 5
+}
+
+# keep_busy: starts a script that wakes the holder, and then runs until SCRIPT KILL.
+keep_busy() {
+    rcli config set lua-time-limit 10
+    spawn script redis-cli -s "$SOCK" eval 'redis.call("PUBLISH", ARGV[1], "renew") while true do end' 0 "$HOLDERS_CHANNEL"
+}
+
+# assert_survives_busy SERVER: `holder` runs with -v, as a user who cannot log in again.
+assert_survives_busy() {
+    await_listeners 1 "$1"
+    rcli acl setuser job resetpass
+    keep_busy
+    wait_for_line "$ROOM/holder.err" 'cannot renew the lock'
+    rcli script kill
+    wait_until 10000 renewed holder 2
+    listeners_are 1 "$1"
+    keep_busy
+    wait_until 10000 eval '(($(grep -c "cannot renew the lock: .*BUSY" "$ROOM/holder.err") == 2))'
+    kill -TERM "$(held_pid holder)"
+    pause 0.5 # for attempts to release the lock, which print nothing
+    rcli script kill
+    reap holder
+    assert_status 0
+    assert_no_key lock:job
+}
+
+@test "a holder that cannot log in again keeps its connection and its subscription after BUSY" {
+    redis_start
+    acl_user
+    as_user hold_with_events holder -v -t 10m job
+    assert_survives_busy main
+}
+
+@test "a holder in a cluster keeps its connection after BUSY" {
+    cluster_start
+    for node in n1 n2 n3; do
+        redis_use $node
+        acl_user
+    done
+    node=$(owner_of lock:job)
+    redis_use "$node"
+    URL=redis+cluster://127.0.0.1:$(redis_port n1) as_user hold_with_events holder -v -t 10m job
+    await_listeners 1 "$node"
+    pause 1 # after this time, a request to a node begins with a round trip of its own
+    assert_survives_busy "$node"
 }
 
 @test "a job runs if the server does not know SUBSCRIBE" {
