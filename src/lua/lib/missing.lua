@@ -17,7 +17,7 @@ local function has_ended(fence, mark)
   if last_fence > fence or (ended_run().fence or 0) >= fence then
     return true
   elseif last_fence == fence then
-    return release_mark() ~= mark
+    return current_run().fence ~= fence and release_mark() ~= mark -- a late report of another run changes the mark too
   end
   return mark >= 0 and release_mark() > mark -- old data contains an older mark
 end

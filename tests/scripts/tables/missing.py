@@ -1,6 +1,6 @@
 """ACQUIRE when the key is missing, and its holder may still be running."""
 
-from adapter import acquire, held, held_by_seen, missing, ok
+from adapter import acquire, held, held_by_seen, missing, ok, other_slots
 from stored import (ANN, BOB, CLAIM_TIME, DAY, EMPTY, LATER, LEFT, NO_EXPIRY, NO_WAITERS, OTHER, PAST, PROBE, TICKET,
                     TTL, US, YESTERDAY, acquired, begun, data, go, granted_to, held_by, holders, no_report, queued,
                     waiting, written)
@@ -34,6 +34,10 @@ for sign, fields in {
         given=PAST | fields,
         send=AFTER_OTHER, reply=ok(US.now),
         then=acquired(US.now))
+
+row("the late report of an earlier run does not show that the holder has ended",
+    given=begun(OTHER) | data(last_start=MARK + 1),
+    send=AFTER_OTHER, reply=held_by_seen())
 
 row("the first run of a lock has the mark 0, and its report is recognized",
     given=data(last_start=OTHER.start),
@@ -74,6 +78,15 @@ row("a new run lets the first waiter decide",
     given=begun(OTHER) | waiting(ANN, BOB),
     send=acquire(US), reply=held(OTHER, left=TTL, ahead=2, mark=MARK),
     messages=[go(ANN)])
+
+row("a run with another number of slots does not grant the lock to the first waiter",
+    given=begun(OTHER) | waiting(ANN),
+    send=acquire(US.in_slot(1, of=2)), reply=other_slots(1))
+
+row("the last attempt may still succeed, although its key is missing",
+    given=begun(OTHER) | data(attempts=f"1:{OTHER.start}"),
+    send=acquire(US, seen=OTHER, mark=MARK, once=DAY, attempts=1, number=TICKET),
+    reply=held_by_seen(number=TICKET))
 
 row("a dead waiter does not decide",
     given=begun(OTHER) | waiting(ANN), subscribers=[],
