@@ -4,9 +4,9 @@ import pickle
 import random
 from typing import Any
 
+from limits import meets_limit
 from model import Model
 from moments import LONG, Ambiguous
-from open_bugs import meets_open_bug
 from runs import JOB, MISSING_JOB, Options
 from steps import Step
 
@@ -54,7 +54,7 @@ class Generator:
                 before = _copy(model) if step is not steps[0] else self.model
                 step.apply(model)
                 self._check_haste(model)
-            if self._is_dull(steps[-1], model) or meets_open_bug(before, steps[-1], model):
+            if self._is_dull(steps[-1], model) or meets_limit(before, steps[-1], model):
                 return False
             while not model.is_steady or self._has_timer(model):
                 self._wait_for_timer(model).apply(model)

@@ -304,7 +304,7 @@ class Model:
         for holder in self.holders:
             if holder.run and holder.is_missing:
                 holder.is_missing = False
-                if not self.is_quorum:  # an open bug: with a quorum, there is no warning
+                if not self.is_quorum:
                     holder.run.messages.append("restored")
                 self.outcomes["lock restored"] += 1
                 self.record.restore_attempt(holder.run)
