@@ -173,3 +173,14 @@ PAUSED="paused by deploy on $HOSTNAME until [0-9: -]+"
     assert_field waiting "1: $HOSTNAME \(pid $two, deploy\); will start afterwards"
     reap_quiet two
 }
+
+# timing: the job must end during the pause.
+# bats test_tags=timing
+@test "if the holder ends during a pause, a waiter starts at the end of the pause" {
+    hold holder -t 10m job
+    lock --pause 3s job
+    spawn waiter lock -w 1h job -- true
+    wait_until 10000 queue_length_is job 1
+    let_go_quiet holder
+    reap_quiet waiter 10000 # without a reason, it asks again only after about 20 s
+}

@@ -109,12 +109,13 @@ assert_next_job_is_alone() { # [OPTION]...
 
 # timing: the removed job has 1 s to end.
 # bats test_tags=timing
-@test "after --unlock, a waiter starts when the removed job has ended" {
+@test "after --unlock, a waiter starts when the removed job has ended, however long it has waited" {
     redis_start
     slow_to_stop
     spawn waiter lock -w 1h job -- test ! -e "$ROOM/running"
     wait_until 10000 all_listen 1
     await_listeners 1
+    pause 2.5 # longer than the time that a woken holder gets
     lock --unlock --force job
     reap_quiet waiter
 }

@@ -164,3 +164,8 @@ older_than_hold() {
     [[ ! -e $ROOM/ran ]]
     assert_equal "$(rcli get lock:job)" theirs
 }
+
+@test "the shorter delay after a failed run with --once does not replace --min-hold" {
+    run -1 lock --once 10s --min-hold 1h job -- false
+    assert_between "$(rcli pttl lock:job)" 3000000 3600000
+}

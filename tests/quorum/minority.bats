@@ -25,3 +25,33 @@ load ../lib/servers
     free_on s1 lock:job
     let_go_quiet holder
 }
+
+@test "--on-error run does not start the job if one server shows the lock of another program" {
+    servers_start 1
+    urls_of 3
+    plain_take s1 job
+    run -69 --separate-stderr quorum --connect-timeout 2s --on-error run job -- echo ran
+    assert_no_output
+}
+
+@test "--reset refuses while a job runs, whichever server lacks its lock" {
+    local server
+    servers_start 3
+    for server in s1 s2 s3; do
+        hold_all holder --no-restore --once 1h --attempts 1 "job-$server"
+        rcli_at "$server" flushall
+        run -75 quorum --reset "job-$server"
+        let_go holder
+    done
+}
+
+@test "--within uses the latest success, whichever server has missed it" {
+    local server
+    servers_start 3
+    for server in s1 s2 s3; do
+        quorum job -- true
+        rcli_at "$server" hincrby "$(state_key job)" last_success -86400000
+        rcli_at "$server" hincrby "$(state_key job)" last_start -86400000
+        run -0 quorum --status --within 1h job
+    done
+}
