@@ -80,14 +80,12 @@ static struct columns choose_columns(const struct names *names, size_t width)
     return columns;
 }
 
-/* A row that is too long ends with ">", so that a part of a number does not look like all of it. */
 static void print_row(const struct text *row, size_t width)
 {
-    size_t used;
-    if (row->length <= width || text_fit(row->at, width, &used) == row->length)
-        (void)puts(row->at);
-    else
-        (void)printf("%.*s>\n", (int)text_fit(row->at, width - 1, &used), row->at);
+    char storage[TABLE_ROW_MAX];
+    struct text line = TEXT_OVER(storage);
+    (void)table_add_cut(&line, row->at, width);
+    (void)puts(line.at);
 }
 
 /* Prints all locks that can be read, and then what is missing. */

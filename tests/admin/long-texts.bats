@@ -11,12 +11,6 @@ letters() {
     printf '€%.0s' $(seq "$1")
 }
 
-# list_in COLUMNS: prints what --list shows on a terminal of this width.
-list_in() {
-    echo 'wait 0' | "$REDISLOCK_TOOLS/pty" sh -c 'stty cols "$0" && exec "$@" 2>/dev/null' "$1" \
-        "$REDISLOCK_BIN" -u "unix://$SOCK" --list | tr -d '\r'
-}
-
 @test "a long program and a long user are cut between characters" {
     local name
     for name in {,a,ab,abc,abcde}"$(letters 30)"; do
@@ -46,11 +40,23 @@ list_in() {
     for width in 20 80 100 120; do
         run list_in "$width"
         assert_equal "$(wc -L <<<"$output")" "$width"
-        assert_line_output '^nightly-.*>$'
+        assert_line_output '^nightly.*>$'
     done
     assert_line_output "^$name .* status 0"
     run list_in 250
     assert_line_output "^$name .*it started the job$"
     run lock --list
     assert_line_output "^$name .*it started the job$"
+}
+
+@test "--list marks each cell that it cuts, and shows a PID whole or not at all" {
+    local width name=import-of-the-orders-of-all-shops-2026-12-24 cells=()
+    rcli set "lock:$name" "redislock1:$(printf '%040d' 0):7:held:1:60000:web:1:1305977:deploy:backup.sh" px 60000
+    for width in 16 {97..104} 120; do
+        run list_in "$width"
+        assert_line_output "^($name|import[^ ]*>) "
+        cells+=("$(grep -oE 'web( [0-9]*>| [0-9]+ [a-z.]*>?)' <<<"$output")")
+    done
+    assert_equal "$(printf '%s\n' "${cells[@]}" | uniq | paste -sd,)" \
+        'web >,web 1305977>,web 1305977 >,web 1305977 backup.sh'
 }

@@ -4,6 +4,8 @@
 load ../lib/common
 load ../lib/one_server
 load ../lib/locks
+load ../lib/record
+load ../lib/servers
 
 @test "a bad setting or file gives status 3 and a line on stdout" {
     local option
@@ -35,4 +37,52 @@ load ../lib/locks
     lock job -- true
     run -2 lock --status --within 1h job
     assert_line_output '1h00m; a success [0-9]+m?s ago does not count, because it ran without --once$'
+}
+
+# date_success MS: moves the end of the last success of `job` into the future.
+date_success() {
+    rcli hincrby "$(state_key job)" once_end "$1"
+    rcli hincrby "$(state_key job)" last_success "$1"
+}
+
+@test "a success more than an hour in the future does not count, and has no sample" {
+    local option
+    for option in -x --once=1ms; do
+        rcli flushall
+        lock "$option" job -- true
+        run -1 lock job -- false
+        date_success 3500000
+        run -0 lock --status --within 1m job
+        lock --list --metrics | grep '^redislock_last_success'
+        date_success 200000
+        run -2 lock --status --within 1m job
+        assert_line_output '1m00s; a success does not count, because it is dated 1h0[01]m in the future; .* status 1$'
+        assert_metric last_success_timestamp_seconds ''
+        lock "$option" job -- true
+        run -0 lock --status --within 1m job
+    done
+}
+
+@test "a success in the future on one server of a quorum neither counts nor hides that of the others" {
+    local server
+    servers_start 3
+    for server in s1 s3; do
+        quorum --once 1ms job -- true
+        redis_use "$server"
+        date_success 86400000
+        run -0 quorum --status --within 1m job
+        run -2 quorum --status --within 1ms job
+    done
+}
+
+@test "--within says that a job was marked as done by hand" {
+    lock --unlock --done job
+    run -0 lock --status --within 1h job
+    assert_line_output '^job: succeeded [0-9]+m?s ago, marked as done by hand$'
+    date_success -7200000
+    run -2 lock --status --within 1h job
+    assert_line_output 'the last success was 2h00m ago, marked as done by hand$'
+    lock --once 1ms job -- true
+    run -0 lock --status --within 1h job
+    assert_line_output '^job: succeeded [0-9]+m?s ago$'
 }

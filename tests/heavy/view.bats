@@ -81,7 +81,7 @@ back_as_before() {
     sees "^redislock: 2 locks under 'lock:'; q quits$"
     sees '^ +NAME +HOLDER +AGE +LEFT +WAIT +LAST RUN$'
     sees "^\[#{7,10}-{0,3}\] report +[^ ]+ $one witness +[0-9.]+m?s +(30s|2[0-9](\.[0-9]+)?s) +1 +-$"
-    sees '^ +backup +- +- +- +0 +20[0-9-]{8} [0-9:]{8} status 4$'
+    sees '^ +backup +- +- +- +0 +failed 4, [0-9.]+m?s ago$'
     assert_equal "$(mux display -p '#{alternate_on} #{cursor_flag}')" '1 0'
     mux send-keys q
     back_as_before 0
@@ -93,8 +93,8 @@ back_as_before() {
     lock a-name-that-is-longer-than-others -c 'exit 4' || true
     hold one -t 30 report
     COLUMNS_WANTED=80 view
-    sees "^\[#{7,10}-{0,3}\] report +[^ ]+ [0-9 a-z]+ +[0-9.]+m?s +(30s|2[0-9](\.[0-9]+)?s) +0 +-$"
-    sees '^ +a-name-tha +- +- +- +0 +status 4, [0-9.]+m?s ago$'
+    sees "^\[#{7,10}-{0,3}\] report +[^ ]+( ($one)?[ a-z]*>)? +[0-9.]+m?s +(30s|2[0-9](\.[0-9]+)?s) +0 +-$"
+    sees '^ +a-name-th> +- +- +- +0 +failed 4, [0-9.]+m?s ago$'
     mux send-keys q
     back_as_before 0
     let_go one
@@ -112,7 +112,7 @@ back_as_before() {
     sees "report .* 1 +-$"
     let_go one
     reap two
-    sees "report +- +- +- +0 .* status 0$"
+    sees "report +- +- +- +0 +status 0, [0-9.]+m?s ago$"
     rcli flushall >/dev/null
     sees "^redislock: 0 locks under"
     wait_until 5000 shows_not report

@@ -22,3 +22,9 @@ runs_with() {
         lock job -c "exit $wanted" || assert_equal $? "$wanted"
     done
 }
+
+# list_in COLUMNS: prints what --list shows on a terminal of this width.
+list_in() {
+    echo 'wait 0' | "$REDISLOCK_TOOLS/pty" sh -c 'stty cols "$0" && exec "$@" 2>/dev/null' "$1" \
+        "$REDISLOCK_BIN" -u "unix://$SOCK" --list | tr -d '\r'
+}

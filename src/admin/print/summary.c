@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "admin/print/line.h"
+#include "admin/read/outcome.h"
 #include "command/report.h"
 
 #define RUNS_SHOWN   5
@@ -64,7 +65,7 @@ static void print_success(const struct record *record, size_t rows)
     struct text *line = line_begin_field("last success");
     if (end_ms == 0) {
         text_add(line, record_uncounted_success_ms(record) > 0 ? "none with --once" : "none");
-    } else if (once->is_used && once->success_duration_ms < 0) {
+    } else if (record_is_marked_as_done(record)) {
         add_host_and_time(line, record, once->success_host, end_ms);
         text_add(line, ", marked as done by hand");
     } else if (once->is_used && is_success_left_out(record, rows)) {
@@ -84,6 +85,31 @@ static void print_success(const struct record *record, size_t rows)
     output_text(line);
 }
 
+/* Adds a duration as in a crontab line: exactly, and with one unit. */
+static void add_option_duration(struct text *line, int64_t duration_ms)
+{
+    static const struct {
+        int64_t ms;
+        const char *name;
+    } units[] = {{86400000, "d"}, {3600000, "h"}, {60000, "m"}, {1000, "s"}, {1, "ms"}};
+    size_t i = 0;
+    while (duration_ms % units[i].ms != 0)
+        i++;
+    text_addf(line, "%lld%s", (long long)(duration_ms / units[i].ms), units[i].name);
+}
+
+static void print_done_until(const struct record *record)
+{
+    if (record->once.done_until_ms == 0 || record->once.window_ms <= 0)
+        return;
+    struct text *line = line_begin_field("done until");
+    line_add_time(line, record, record->once.done_until_ms);
+    text_add(line, " (--once ");
+    add_option_duration(line, record->once.window_ms);
+    text_add(line, ")");
+    output_text(line);
+}
+
 static void print_failures(const struct record *record, size_t rows)
 {
     const struct run *last = &record->last_failure;
@@ -92,7 +118,9 @@ static void print_failures(const struct record *record, size_t rows)
     if (total > 0) {
         struct text *line = line_begin_field("failures");
         text_add_int(line, total);
-        if (record->once.success_host[0] != '\0')
+        /* `recent` leaves out crashes, runs without --once, and commands that were not started */
+        if (record->once.success_host[0] != '\0' &&
+            (recent > 0 || !outcome_has_failed_since_done(record)))
             text_addf(line, " in total, %lld since the last success", (long long)recent);
         output_text(line);
     }
@@ -262,6 +290,7 @@ void summary_print(const struct record *record, bool shows_all)
     const size_t hosts = shows_all ? HISTORY_MAX : HOSTS_SHOWN;
     print_last_use(record);
     print_success(record, rows);
+    print_done_until(record);
     print_counters(record);
     print_failures(record, rows);
     print_unreported(record);

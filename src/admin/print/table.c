@@ -4,28 +4,25 @@
 #include "admin/print/table.h"
 
 #include "admin/print/line.h"
+#include "admin/read/outcome.h"
 #include "command/report.h"
 
 #define NAME_WIDTH   28
 #define HOLDER_WIDTH 30
 #define NARROWEST    8
 #define OTHERS_WIDTH 23 /* age, left, waiters, and the blanks between all of them */
-#define LAST_WIDTH   30 /* "2026-01-31 02:00:00 status 137" */
-#define BRIEF_WIDTH  22 /* "status 137, 12d05h ago" */
+#define LAST_WIDTH   24 /* "not counted, 12d05h ago>" */
 
 const struct columns table_full_columns = {.name = NAME_WIDTH, .holder = HOLDER_WIDTH};
 
 struct columns table_columns_for(size_t width)
 {
-    struct columns columns = {.name = NAME_WIDTH, .holder = HOLDER_WIDTH, .is_cut = true};
-    if (width >= NAME_WIDTH + HOLDER_WIDTH + OTHERS_WIDTH + LAST_WIDTH)
-        return columns;
-    size_t rest = width > OTHERS_WIDTH + BRIEF_WIDTH ? width - OTHERS_WIDTH - BRIEF_WIDTH : 0;
-    columns.brief = true;
+    struct columns columns = {.name = NAME_WIDTH, .holder = HOLDER_WIDTH, .is_terminal = true};
+    size_t rest = width > OTHERS_WIDTH + LAST_WIDTH ? width - OTHERS_WIDTH - LAST_WIDTH : 0;
     if (rest >= NAME_WIDTH + HOLDER_WIDTH)
         return columns;
-    columns.name = rest / 2 > NARROWEST ? rest / 2 : NARROWEST;
-    columns.holder = columns.name;
+    columns.holder = rest / 2 > NARROWEST ? rest / 2 : NARROWEST;
+    columns.name = rest / 2 >= NARROWEST ? rest - columns.holder : NARROWEST;
     return columns;
 }
 
@@ -33,7 +30,7 @@ void table_widen_names(struct columns *columns, size_t width, const char *name)
 {
     char storage[TABLE_ROW_MAX];
     struct text visible = TEXT_OVER(storage);
-    const size_t others = OTHERS_WIDTH + (columns->brief ? BRIEF_WIDTH : LAST_WIDTH);
+    const size_t others = OTHERS_WIDTH + LAST_WIDTH;
     size_t needed;
     if (width <= others + NARROWEST)
         return;
@@ -46,15 +43,39 @@ void table_widen_names(struct columns *columns, size_t width, const char *name)
         columns->holder = width - others - needed;
 }
 
+static bool is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+size_t table_add_cut(struct text *row, const char *visible, size_t width)
+{
+    size_t used;
+    size_t length = text_fit(visible, width, &used);
+    if (visible[length] == '\0' || width == 0) {
+        text_add_bytes(row, visible, length);
+        return used;
+    }
+    length = text_fit(visible, width - 1, &used);
+    size_t start = length; /* of the number that would be cut */
+    while (start > 0 && is_digit(visible[start]) && is_digit(visible[start - 1]))
+        start--;
+    if (start > 0 && visible[start - 1] == ' ') {
+        used -= length - start;
+        length = start;
+    }
+    text_add_bytes(row, visible, length);
+    text_add_char(row, '>');
+    return used + 1;
+}
+
 static void add_column(struct text *row, const struct columns *columns, const char *words,
                        size_t width)
 {
     char storage[TABLE_ROW_MAX];
     struct text visible = TEXT_OVER(storage);
-    size_t used;
     text_add_visible(&visible, words);
-    text_add_bytes(row, visible.at,
-                   text_fit(visible.at, columns->is_cut ? width : SIZE_MAX, &used));
+    size_t used = table_add_cut(row, visible.at, columns->is_terminal ? width : SIZE_MAX);
     text_addf(row, "%*s", used < width ? (int)(width + 1 - used) : 1, "");
 }
 
@@ -97,20 +118,44 @@ static void add_holder(struct text *text, const struct lock_state *state)
         text_addf(text, " +%lld", (long long)state->holding - 1);
 }
 
-static void add_last_run(struct text *row, const struct lock_state *state, bool brief)
+/* Begins with the outcome, because the end of the row may be cut. */
+static void add_outcome_and_age(struct text *row, const struct record *record, struct outcome last)
 {
-    if (!run_exists(&state->record.last_run)) {
-        text_add(row, "-");
-    } else if (brief) {
-        text_add(row, "status ");
-        line_add_run_result(row, &state->record.last_run);
-        text_add(row, ", ");
-        line_add_age(row, &state->record, run_end_ms(&state->record.last_run));
+    if (last.kind == OUTCOME_NO_REPORT) {
+        text_add(row, "no report");
+    } else if (last.kind == OUTCOME_UNCOUNTED) {
+        text_add(row, "not counted");
     } else {
-        line_add_time(row, &state->record, state->record.last_run.start_ms);
-        text_add(row, " status ");
-        line_add_run_result(row, &state->record.last_run);
+        text_add(row, last.kind == OUTCOME_FAILED ? "failed " : "status ");
+        line_add_run_result(row, last.run);
     }
+    text_add(row, ", ");
+    line_add_age(row, record, run_has_report(last.run) ? run_end_ms(last.run) : last.run->start_ms);
+}
+
+/* Programs may depend on this form. */
+static void add_start_and_status(struct text *row, const struct record *record, struct outcome last)
+{
+    line_add_time(row, record, last.run->start_ms);
+    text_add(row, " status ");
+    if (last.kind == OUTCOME_NO_REPORT)
+        text_add(row, "no report");
+    else if (last.kind == OUTCOME_UNCOUNTED)
+        text_add(row, "0 (not counted)");
+    else
+        line_add_run_result(row, last.run);
+}
+
+static void add_last_run(struct text *row, const struct columns *columns,
+                         const struct record *record)
+{
+    const struct outcome last = outcome_of_last_run(record);
+    if (last.kind == OUTCOME_NONE)
+        text_add(row, "-");
+    else if (columns->is_terminal)
+        add_outcome_and_age(row, record, last);
+    else
+        add_start_and_status(row, record, last);
 }
 
 /* Adds the record behind --once in a few words. */
@@ -159,7 +204,7 @@ void table_add_row(struct text *row, const struct columns *columns, const char *
     words = TEXT_OVER(storage);
     text_add_int(&words, state->waiting);
     add_column(row, columns, words.at, 4);
-    add_last_run(row, state, columns->brief);
+    add_last_run(row, columns, &state->record);
     if (state->is_paused)
         add_pause(row, &state->pause);
     if (state->record.once.is_used)

@@ -94,8 +94,7 @@ static void begin_frame(struct view *view)
 
 static void add_line(struct view *view, const char *line)
 {
-    size_t used;
-    text_add_bytes(&view->screen, line, text_fit(line, view->width - 1, &used));
+    (void)table_add_cut(&view->screen, line, view->width - 1);
     text_add(&view->screen, CLEAR_TO_RIGHT);
 }
 

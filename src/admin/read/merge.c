@@ -33,16 +33,31 @@ static void add_history(struct history *sum, const struct history *other, int64_
     }
 }
 
+static void add_success(struct once_record *sum, const struct once_record *other, int64_t shift_ms)
+{
+    if (other->success_end_ms <= 0)
+        return;
+    const int64_t later_ms = other->success_end_ms + shift_ms - sum->success_end_ms;
+    const bool is_same = other->success_duration_ms == sum->success_duration_ms &&
+                         llabs(later_ms) < RECORD_SAME_TIME_MS;
+    const int64_t until_ms = other->done_until_ms > 0 ? other->done_until_ms + shift_ms : 0;
+    if (is_same) /* one server that has missed a --reset is enough to skip a run */
+        sum->done_until_ms = clock_max(sum->done_until_ms, until_ms);
+    if (later_ms <= 0)
+        return;
+    if (!is_same)
+        sum->done_until_ms = until_ms;
+    sum->success_end_ms += later_ms;
+    memcpy(sum->success_host, other->success_host, sizeof(sum->success_host));
+    sum->success_duration_ms = other->success_duration_ms;
+    sum->window_ms = other->window_ms;
+    sum->failures = other->failures;
+}
+
 static void add_once(struct once_record *sum, const struct once_record *other, int64_t shift_ms)
 {
     sum->is_used = sum->is_used || other->is_used;
-    if (other->success_end_ms > 0 && other->success_end_ms + shift_ms > sum->success_end_ms) {
-        memcpy(sum->success_host, other->success_host, sizeof(sum->success_host));
-        sum->success_end_ms = other->success_end_ms + shift_ms;
-        sum->success_duration_ms = other->success_duration_ms;
-        sum->window_ms = other->window_ms;
-        sum->failures = other->failures;
-    }
+    add_success(sum, other, shift_ms);
     if (other->request.start_ms > 0 && other->request.start_ms + shift_ms > sum->request.start_ms) {
         sum->request = other->request;
         sum->request.start_ms += shift_ms;

@@ -9,6 +9,8 @@
 #include "base/clock.h"
 #include "base/text.h"
 
+#define FUTURE_TOLERANCE_MS INT64_C(3600000)
+
 /* Returns the value of a field, or a nil. */
 static const struct reply *find_field(const struct reply *fields, const char *name)
 {
@@ -66,6 +68,21 @@ static int64_t read_window_ms(const struct reply *fields)
                          : -1;
 }
 
+/*
+ * Returns 0 if "once_job" is out of date, as after --reset or a success of version 0.2.0. The scripts
+ * also ignore a success that is dated more than DUR in the future.
+ */
+static int64_t read_done_until_ms(const struct record *record, const struct reply *fields)
+{
+    const char *job = find_field(fields, "once_job")->bytes;
+    const int64_t request_ms = read_number(fields, "once_request", 0);
+    const int64_t window_ms = record->once.window_ms;
+    if (window_ms <= 0 || request_ms >= record->now_ms + window_ms ||
+        text_parse_number(job, strcspn(job, ":"), REPLY_NUMBER_MAX) != request_ms)
+        return 0;
+    return request_ms + window_ms;
+}
+
 /* Reads "COUNT:REQUEST", which another pair may follow. */
 static void read_attempts(struct once_record *once)
 {
@@ -109,6 +126,7 @@ static void read_once(struct record *record, const struct reply *fields)
     once->success_end_ms = read_number(fields, "once_end", 0);
     once->success_duration_ms = read_number(fields, "once_ms", 0);
     once->window_ms = read_window_ms(fields);
+    once->done_until_ms = read_done_until_ms(record, fields);
     once->failures = read_number(fields, "failures", 0);
     once->unreported = read_number(fields, "unreported", 0);
     once->request = read_holder(fields, "request");
@@ -228,6 +246,16 @@ static int64_t any_success_ms(const struct record *record)
 int64_t record_last_success_ms(const struct record *record)
 {
     return record->once.is_used ? record->once.success_end_ms : any_success_ms(record);
+}
+
+bool record_is_marked_as_done(const struct record *record)
+{
+    return record->once.success_host[0] != '\0' && record->once.success_duration_ms < 0;
+}
+
+bool record_is_in_future(const struct record *record, int64_t time_ms)
+{
+    return time_ms - record->now_ms > FUTURE_TOLERANCE_MS;
 }
 
 const char *record_last_success_host(const struct record *record)

@@ -27,6 +27,7 @@ struct once_record {
     int64_t success_end_ms;
     int64_t success_duration_ms; /* -1: an administrator has marked the job as done */
     int64_t window_ms;           /* its DUR; -1: unknown */
+    int64_t done_until_ms;       /* runs with this DUR are skipped until then; 0: unknown */
     int64_t failures;            /* since then */
     int64_t unreported;          /* runs that have never reported their end */
     struct holder request;       /* the last request, which came at `start_ms` */
@@ -71,7 +72,13 @@ void record_parse(struct record *record, const struct reply *fields, int64_t now
  */
 int64_t record_last_success_ms(const struct record *record);
 
-/* Returns the host of that run, or "" if the record no longer contains it. */
+/* Returns true if that success is the mark of --unlock --done. */
+bool record_is_marked_as_done(const struct record *record);
+
+/* Returns true for a time so far in the future that the server's clock must have been wrong. */
+bool record_is_in_future(const struct record *record, int64_t time_ms);
+
+/* Returns the host of the last successful run, or "" if the record no longer contains it. */
 const char *record_last_success_host(const struct record *record);
 
 /* Returns the end of a later success that does not count because it lacked --once, or 0. */
