@@ -67,7 +67,7 @@ static bool is_confirmed(const struct inspection *inspection)
     return inspection->config->force ||
            (inspection->state->holder_count == 1 && confirmed->fence > 0 &&
             holder->fence == confirmed->fence && holder->pid == confirmed->pid &&
-            strcmp(holder->host, confirmed->host) == 0);
+            strcmp(holder->stored_host, confirmed->stored_host) == 0);
 }
 
 static int confirm(struct inspection *inspection)

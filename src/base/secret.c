@@ -61,15 +61,22 @@ void secret_wipe(struct secret *secret)
 
 void secret_hide(char *bytes, size_t length)
 {
+    secret_hide_in_copy(bytes, length, bytes, length);
+}
+
+void secret_hide_in_copy(char *shown, size_t shown_length, const char *bytes, size_t length)
+{
     pthread_mutex_lock(&copies_mutex);
     for (const struct copy *copy = copies; copy != NULL; copy = copy->next) {
         size_t secret = strlen(copy->bytes); /* decoding a URL's password makes it shorter */
-        char *found = bytes;
+        size_t at = 0;
+        const char *found;
         while (secret >= HIDDEN_BYTES_MIN &&
-               (found = memmem(found, length - (size_t)(found - bytes), copy->bytes, secret)) !=
-                   NULL) {
-            memset(found, '*', secret);
-            found += secret; /* the password may consist of asterisks */
+               (found = memmem(bytes + at, length - at, copy->bytes, secret)) != NULL) {
+            at = (size_t)(found - bytes);
+            for (size_t end = at + secret; at < end; at++)
+                if (at < shown_length)
+                    shown[at] = '*';
         }
     }
     pthread_mutex_unlock(&copies_mutex);

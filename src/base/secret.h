@@ -33,9 +33,16 @@ void secret_wipe(struct secret *secret);
 
 /*
  * Overwrites every password of this process in a text from a server, before the text is printed.
- * Passwords of less than 4 bytes are ignored, because they can be part of any word.
+ * Passwords of less than 4 bytes are ignored, because they can be part of any word. Never
+ * decide anything from the result: a password may be a word such as "redis".
  */
 void secret_hide(char *bytes, size_t length);
+
+/*
+ * Does the same in `shown`, a copy of the first `shown_length` bytes of a text, and leaves the text
+ * unchanged. Also hides the start of a password that the copy has cut.
+ */
+void secret_hide_in_copy(char *shown, size_t shown_length, const char *bytes, size_t length);
 
 /* Overwrites `length` bytes of other storage, such as an argument or a buffer. */
 void secret_wipe_bytes(void *bytes, size_t length);

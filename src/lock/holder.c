@@ -120,6 +120,8 @@ void holder_parse(const char *value, size_t length, struct holder *holder)
         memset(holder, 0, sizeof(*holder));
     else if (holder->kind == HOLDER_RESIDUE && holder->fence == 0)
         holder->kind = HOLDER_PAUSE;
+    memcpy(holder->stored_host, holder->host, sizeof(holder->host));
+    memcpy(holder->stored_command, holder->command, sizeof(holder->command));
 }
 
 void holder_hide_secrets(struct holder *holder)
@@ -152,7 +154,7 @@ bool holder_is_on_this_host(const struct holder *holder)
     char host[HOLDER_FIELD_MAX + 1];
     holder_read_host(host);
     long long difference_s = strtoll(holder->boot, NULL, 10) - (long long)boot_time_s();
-    return strncmp(holder->host, host, WORD_MAX) == 0 && difference_s >= -BOOT_TOLERANCE_S &&
+    return strncmp(holder->stored_host, host, WORD_MAX) == 0 && difference_s >= -BOOT_TOLERANCE_S &&
            difference_s <= BOOT_TOLERANCE_S;
 }
 

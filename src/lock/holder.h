@@ -45,6 +45,9 @@ struct holder {
               1]; /* when the host was booted, in seconds since 1970 by its own clock */
     char user[HOLDER_FIELD_MAX + 1];
     char command[HOLDER_FIELD_MAX + 1];
+    /* Compare these two, and print only the others, in which passwords may be hidden. */
+    char stored_host[HOLDER_FIELD_MAX + 1];
+    char stored_command[HOLDER_FIELD_MAX + 1];
 };
 
 /* Parses a value. If it belongs to another program, all fields are 0. */

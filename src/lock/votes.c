@@ -148,7 +148,7 @@ int votes_count_held_by(const struct voters *voters, const struct holder *holder
     for (int i = 0; i < voters->count; i++) {
         const struct holder *other = &voters->all[i].lock->blocker.holder;
         count += voters->all[i].result == LOCK_HELD && other->pid == holder->pid &&
-                 strcmp(other->host, holder->host) == 0;
+                 strcmp(other->stored_host, holder->stored_host) == 0;
     }
     return count;
 }

@@ -183,7 +183,7 @@ static void json_once(const struct once_record *once)
     if (json_open_if("request", once->request_result[0] != '\0')) {
         json_string("host", once->request.host);
         json_time("time", once->request.start_ms);
-        json_string("result", once->request_result);
+        json_string("result", once->printed_result);
         json_string_or_null("refusal", once->request_refusal);
         json_close('}');
     }

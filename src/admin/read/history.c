@@ -108,7 +108,9 @@ void history_parse_hosts(struct history *history, const char *text)
 {
     for (; *text != '\0'; text = next_line(text)) {
         struct host host = {.asked_ms = read_number(&text)};
-        if (host.asked_ms >= 0 && read_word(&text, host.name))
+        const char *name = text;
+        if (host.asked_ms >= 0 && read_word(&text, host.name) &&
+            holder_read_word(name, strcspn(name, ":\n"), host.stored_name))
             history_add_host(history, &host);
     }
 }
@@ -191,10 +193,10 @@ void history_add_host(struct history *history, const struct host *host)
         return;
     for (; position < history->host_count && history->hosts[position].asked_ms > host->asked_ms;
          position++)
-        if (strcmp(history->hosts[position].name, host->name) == 0)
+        if (strcmp(history->hosts[position].stored_name, host->stored_name) == 0)
             return;
     for (size_t i = position; i < history->host_count; i++)
-        if (strcmp(history->hosts[i].name, host->name) == 0)
+        if (strcmp(history->hosts[i].stored_name, host->stored_name) == 0)
             remove_entry(history->hosts, &history->host_count, i, sizeof(*host));
     insert_entry(history->hosts, &history->host_count, position, host, sizeof(*host));
 }

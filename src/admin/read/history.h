@@ -35,6 +35,7 @@ struct run {
 struct host {
     int64_t asked_ms;
     char name[HOLDER_FIELD_MAX + 1];
+    char stored_name[HOLDER_FIELD_MAX + 1]; /* never print it, because passwords are not hidden */
 };
 
 /* Both lists begin with the newest entry. */

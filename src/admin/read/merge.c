@@ -62,6 +62,7 @@ static void add_once(struct once_record *sum, const struct once_record *other, i
         sum->request = other->request;
         sum->request.start_ms += shift_ms;
         memcpy(sum->request_result, other->request_result, sizeof(sum->request_result));
+        memcpy(sum->printed_result, other->printed_result, sizeof(sum->printed_result));
         sum->request_refusal = other->request_refusal;
     }
     const int64_t later_ms = other->first_attempt_ms + shift_ms - sum->first_attempt_ms;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/secret.h"
 #include "base/text.h"
 
 #define FUTURE_TOLERANCE_MS INT64_C(3600000)
@@ -34,8 +35,8 @@ static void read_word(const struct reply *fields, const char *name, struct text 
     const struct reply *value = find_field(fields, name);
     if (value->kind != REPLY_STRING)
         return;
-    reply_hide_secrets(value);
     text_add_bytes(&word, value->bytes, value->length);
+    secret_hide_in_copy(word.at, word.length, value->bytes, value->length);
 }
 
 static struct holder read_holder(const struct reply *fields, const char *name)
@@ -130,7 +131,9 @@ static void read_once(struct record *record, const struct reply *fields)
     once->failures = read_number(fields, "failures", 0);
     once->unreported = read_number(fields, "unreported", 0);
     once->request = read_holder(fields, "request");
-    read_word(fields, "request_result", TEXT_OVER(once->request_result));
+    struct text result = TEXT_OVER(once->request_result);
+    text_add(&result, find_field(fields, "request_result")->bytes);
+    read_word(fields, "request_result", TEXT_OVER(once->printed_result));
     once->request_refusal = read_refusal(once, fields);
     read_limits(&once->limits, fields);
     read_attempts(once);
@@ -138,6 +141,7 @@ static void read_once(struct record *record, const struct reply *fields)
 
     struct host host = {.asked_ms = once->request.start_ms};
     memcpy(host.name, once->request.host, sizeof(host.name));
+    memcpy(host.stored_name, once->request.stored_host, sizeof(host.stored_name));
     history_add_host(&record->history, &host);
 }
 

@@ -32,6 +32,7 @@ struct once_record {
     int64_t unreported;          /* runs that have never reported their end */
     struct holder request;       /* the last request, which came at `start_ms` */
     char request_result[16];     /* "started", "not started", "held" or "done"; "": none */
+    char printed_result[16];     /* the same with passwords hidden; never compare it */
     const char *request_refusal; /* "paused", "exhausted" or NULL */
     int64_t attempts;            /* runs that have started for the last scheduled time */
     int64_t first_attempt_ms;    /* when the first of them was requested */

@@ -119,7 +119,7 @@ bool holder_state_has_lease(const struct holder_state *holder)
 
 bool holder_state_is_token(const struct holder_state *holder)
 {
-    return strcmp(holder->holder.command, COMMAND_OF_TOKENS) == 0;
+    return strcmp(holder->holder.stored_command, COMMAND_OF_TOKENS) == 0;
 }
 
 bool holder_state_is_overdue(const struct holder_state *holder)

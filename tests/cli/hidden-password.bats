@@ -1,0 +1,44 @@
+#!/usr/bin/env bats
+# A password may be a part of any text that a server sends. Hiding it changes only what is printed.
+
+load ../lib/common
+load ../lib/one_server
+load ../lib/locks
+load ../lib/record
+
+# log_in_with PASSWORD: from now on, redislock uses a user with this password.
+log_in_with() {
+    rcli acl setuser cron reset on ">$1" '~*' '&*' +@all
+    printf '%s\n' "$1" >"$ROOM/password"
+    chmod 600 "$ROOM/password"
+    export REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=$ROOM/password
+}
+
+@test "a lock of --acquire is not taken for a crash" {
+    log_in_with redis
+    lock --acquire -t 10m job
+    rcli pexpire lock:job 120000
+    run -75 lock --status job
+    assert_field command '\*{5}lock --acquire'
+    assert_field 'time left' '[0-9ms]+ of 10m00s'
+}
+
+@test "the result of the last request is understood" {
+    log_in_with held
+    lock --pause 1h job
+    run -75 lock --once 1h job -- true
+    run -75 lock --status job
+    assert_field 'last request' '.*: the job was paused'
+    assert_json '.once.request | [.result, .refusal]' '["****","paused"]'
+    log_in_with start
+    lock --resume job
+    lock --once 1h job -- true
+    run -0 lock --status job
+    refute_line_in "$output" 'last request'
+}
+
+@test "two hosts remain two, and a password is hidden before a text is cut" {
+    log_in_with open-sesame
+    rcli hset "$(state_key job)" hosts $'1:open-sesame\n2:***********\n' request_result 0123456789open-sesame
+    assert_json '[.hosts[].host, .once.request.result]' '["***********","***********","0123456789*****"]'
+}
