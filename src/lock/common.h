@@ -84,6 +84,7 @@ struct lock_success {
     int64_t duration_ms;   /* -1: an administrator has marked the job as done */
     int64_t other_once_ms; /* its --once, if that or its program is not the same as ours; or 0 */
     char other_program[HOLDER_FIELD_MAX + 1];
+    bool other_is_local; /* that run was on this host */
 };
 
 /* One of the runs that have started for the same scheduled time of --once. */

@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/record
+load ../lib/servers
 
 # log_in_with PASSWORD: from now on, redislock uses a user with this password.
 log_in_with() {
@@ -41,4 +42,42 @@ log_in_with() {
     log_in_with open-sesame
     rcli hset "$(state_key job)" hosts $'1:open-sesame\n2:***********\n' request_result 0123456789open-sesame
     assert_json '[.hosts[].host, .once.request.result]' '["***********","***********","0123456789*****"]'
+}
+
+@test "an error of the server is understood" {
+    log_in_with SCRIPT
+    rcli script flush
+    lock job -- true
+    log_in_with WRONG
+    rcli rpush "$(state_key list)" x
+    run -76 lock list -- true
+    refute_line_in "$output" WRONG
+}
+
+@test "a cluster's redirect is followed" {
+    cluster_start 0
+    local node name
+    for node in n1 n2 n3; do rcli_at "$node" acl setuser cron on '>127.0' '~*' '&*' +@all; done
+    log_in_with 127.0
+    for name in a b c; do
+        URL=redis+cluster://127.0.0.1:$(redis_port n1) lock --connect-timeout 2s "$name" -- true
+    done
+}
+
+@test "--doctor understands the version and a missing permission" {
+    log_in_with "$(rcli info server | sed -nE 's/^redis_version:([0-9.]+).*/\1/p')"
+    run lock --doctor
+    refute_line_in "$output" 'cannot check the version'
+    log_in_with PERM
+    rcli acl setuser cron -subscribe
+    run lock --doctor
+    assert_line_output '\+subscribe'
+}
+
+@test "the program of another job is hidden after it is decoded" {
+    log_in_with 'a b:c'
+    ln -s /bin/true "$ROOM/a b:c"
+    lock --once 1h job -- "$ROOM/a b:c"
+    run -0 --separate-stderr lock --once 2h job -- true
+    assert_one_line "but that was '\*{5}'"
 }

@@ -75,9 +75,10 @@ static void warn_missing(const char *subject, const char *field)
                 subject, field);
 }
 
-static void check_redis_version(const char *product, const char *version)
+static void check_redis_version(const char *product, char *version)
 {
     int64_t major = text_parse_number(version, strcspn(version, "."), INT32_MAX);
+    secret_hide(version, strlen(version));
     if (major < 0)
         warn_missing("the version", "a valid redis_version");
     else if (major < 6)
@@ -105,13 +106,13 @@ static void examine_version(const struct reply *info)
         warn_missing("the version", "redis_version");
         return;
     }
-    secret_hide(redis_version, strlen(redis_version));
     for (size_t i = 0; i < sizeof(products) / sizeof(products[0]); i++) {
         if (!info_field(info, products[i].field, version, sizeof(version)))
             continue;
+        const char *number = version + strcspn(version, "0123456789"); /* "df-v1.30.0" */
         secret_hide(version, strlen(version));
-        doctor_ok("%s %s, compatible with Redis %s", products[i].product,
-                  version + strcspn(version, "0123456789"), redis_version); /* "df-v1.30.0" */
+        secret_hide(redis_version, strlen(redis_version));
+        doctor_ok("%s %s, compatible with Redis %s", products[i].product, number, redis_version);
         return;
     }
     bool is_keydb = info_field(info, "mvcc_depth", version, sizeof(version));

@@ -3,10 +3,7 @@
  */
 #include "admin/doctor/locks.h"
 
-#include <string.h>
-
 #include "lock/keys.h"
-#include "redis/error.h"
 #include "redis/script.h"
 
 #define WAIT_MS 200
@@ -19,7 +16,8 @@ enum waiter { WAITER_UNKNOWN, WAITER_IS_WOKEN, WAITER_LACKS_PERMISSION, WAITER_P
 struct trial {
     struct doctor *doctor;
     struct lock_settings settings;
-    const char *what; /* "an exclusive lock" */
+    const char *what;           /* "an exclusive lock" */
+    const struct lock *waiting; /* during a wait */
     enum waiter waiter;
 };
 
@@ -72,7 +70,7 @@ static void note_polling(void *context, const struct lock_blocker *blocker, cons
     (void)blocker;
     if (polling == NULL)
         trial->waiter = WAITER_IS_WOKEN;
-    else if (failure_is(failure_of_reply(polling, strlen(polling)), FAILURE_DENIED))
+    else if (failure_is(trial->waiting->failure, FAILURE_DENIED))
         trial->waiter = WAITER_LACKS_PERMISSION;
     else
         trial->waiter = WAITER_POLLS;
@@ -82,6 +80,7 @@ static enum lock_result wait_for(struct trial *trial, struct lock *lock, int64_t
 {
     const struct lock_progress progress = {.refused = note_polling, .context = trial};
     const struct deadline deadline = {clock_boot_ms() + wait_ms, -1};
+    trial->waiting = lock;
     return lock_wait(lock, &progress, trial->doctor->config->connect_timeout_ms, &deadline);
 }
 
