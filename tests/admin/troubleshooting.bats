@@ -45,8 +45,11 @@ assert_explained() {
     run -1 "${line[@]}" false
     run -75 "${line[@]}" true
     assert_explained 'the job had no attempt left'
-    redislock --unlock --force --done nightly-report
+    redislock --unlock --force nightly-report
+    redislock --reset nightly-report
     "${line[@]}" true
+    "${line[@]}" true
+    assert_explained 'done until'
     assert_explained 'the job was already done'
     assert_status 0
     assert_field skipped '2 gave up because the lock was not free'

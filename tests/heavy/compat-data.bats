@@ -208,3 +208,42 @@ read_refusals() {
 @test "another version reads why a request was refused, and resets the attempts" {
     both_ways 0.4.0+ read_refusals
 }
+
+# assert_outcome STATUS GAUGE: asserts LAST RUN and redislock_failing of `job` in the program under test.
+assert_outcome() {
+    run -0 "$REDISLOCK_BIN" --list
+    assert_line_output "^job .* status $1(;|\$)"
+    assert_equal "$("$REDISLOCK_BIN" --list --metrics | sed -n 's/^redislock_failing.* //p')" "$2"
+}
+
+continue_outcome() {
+    run -3 "$A" job -c 'exit 3'
+    assert_outcome 3 1
+    run -137 "$REDISLOCK_BIN" job -c 'kill -KILL $PPID'
+    rcli del lock:job # the end of its lease
+    assert_outcome 'no report' 1
+    "$B" job true
+    assert_outcome 0 0
+    run -127 "$REDISLOCK_BIN" job ./missing
+    assert_outcome 127 1
+    "$B" job true
+    assert_outcome 0 0
+    stop_with_once "$REDISLOCK_BIN"
+    "$B" job true
+    assert_outcome 0 0
+}
+
+stop_with_once() { # PROGRAM
+    run -0 "$1" --once 1h job -c 'trap "exit 0" TERM; kill $PPID; while :; do sleep 0.1; done'
+    rcli del lock:job # the delay after a failure
+    assert_outcome '0 \(not counted\)' 1
+}
+
+stop_with_once_in_a() {
+    stop_with_once "$A"
+}
+
+@test "the last outcome is that of the last run, whichever version has stored it" {
+    both_ways all continue_outcome
+    both_ways 0.2.0+ stop_with_once_in_a
+}

@@ -70,3 +70,25 @@ END
     run promtool test rules "$ROOM/test.yml"
     assert_status 0
 }
+
+@test "the rule for a failure names one job, and is silent during a new run, but not during a pause" {
+    example redislock.rules.yml >"$ROOM/redislock.rules.yml"
+    cat >"$ROOM/test.yml" <<'END'
+rule_files: [redislock.rules.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'redislock_failing{name="nightly-report"}', values: '1x29 0x10'}
+      - {series: 'redislock_held{name="nightly-report"}', values: '0x9 1x19 0x10'}
+      - {series: 'redislock_held_seconds{name="nightly-report"}', values: '0x9 1+60x9 0x20'}
+      - {series: 'redislock_failing{name="service"}', values: '1x40'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
+      - {eval_time: 19m, alertname: NightlyReportFailing, exp_alerts: []}
+      - {eval_time: 29m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
+      - {eval_time: 39m, alertname: NightlyReportFailing, exp_alerts: []}
+END
+    run promtool test rules "$ROOM/test.yml"
+    assert_status 0
+}
