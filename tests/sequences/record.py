@@ -15,6 +15,16 @@ class Entry:
     status: int | None = None
     mark: str | None = None
 
+    @property
+    def has_failed(self) -> bool:
+        """Includes a run without a report, which has no status."""
+        return self.status != 0 or self.mark == "uncounted"
+
+    def has_started_since(self, moment: Moment) -> bool:
+        """A waiter that starts in the same step starts afterwards."""
+        assert self.run.started
+        return (self.run.started.ms, self.run.started.step) >= (moment.ms, moment.step)
+
 
 @dataclass
 class Success:
@@ -53,6 +63,23 @@ class Record:
     def success(self) -> Success | None:
         """Returns the success that counts for --within and the metrics."""
         return self.once.success if self.once else self.plain_success
+
+    @property
+    def outcome(self) -> Entry | None:
+        """Returns LAST RUN of --list. Unlike `last_run`, it may lack a report, or a start of its command."""
+        newest = self.history[0] if self.history else None
+        return newest if newest and (newest.end is None or newest.mark == "unstarted") else self.last_run
+
+    @property
+    def is_failing(self) -> bool | None:
+        success, last = self.success, self.outcome
+        if last and success and success.run is None and not last.has_started_since(success.end):
+            return False
+        return last.has_failed if last else None
+
+    @property
+    def failed_runs(self) -> list[Entry]:
+        return [entry for entry in [*self.history, self.last_failure] if entry and entry.has_failed]
 
     def use_once(self) -> Once:
         self.once = self.once or Once()

@@ -19,6 +19,7 @@ from world import World
 
 Pair = tuple[Any, Any]
 MARGIN_MS = 300
+UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 KINDS = {"exclusive": "held", "shared": "shared", "slots": "slot"}
 
 
@@ -49,9 +50,13 @@ class Reports:
         shown = dict(match.groups() for line in lines if (match := re.fullmatch(r"  (\w+(?: \w+)*)  +(.*)", line)))
         counts = {label: [int(number) for number in re.findall(r"\d+", shown.get(label, ""))] + [0, 0, 0]
                   for label in ("runs", "failures", "no report")}
+        since = re.search(r"(\d+) since the last success", shown.get("failures", ""))
         return ({"runs": [record.runs, self._skips, record.losses], "failures": record.failures,
-                 "no report": record.unreported},
-                {"runs": counts["runs"][:3], "failures": counts["failures"][0], "no report": counts["no report"][0]})
+                 "failures since": self._failures_since(), "no report": record.unreported,
+                 "done until": self._done_until()},
+                {"runs": counts["runs"][:3], "failures": counts["failures"][0],
+                 "failures since": since and int(since[1]), "no report": counts["no report"][0],
+                 "done until": _parse_done_until(shown.get("done until"))})
 
     async def listing(self) -> Pair:
         """The pattern makes --list search the servers."""
@@ -73,9 +78,12 @@ class Reports:
             is_too_old = age.low > 1 and self.model.clock.steps % 3 == 0
             duration_ms, expected = (int(age.low), 2) if is_too_old else (int(age.high) + MARGIN_MS, 0)
         began = time.monotonic()
-        status, _ = await self.world.ask("--status", "--within", f"{duration_ms}ms", self.world.name)
+        status, lines = await self.world.ask("--status", "--within", f"{duration_ms}ms", self.world.name)
         is_late = success and time.monotonic() - began > MARGIN_MS / 1000
-        return Between(expected, 2) if is_late else expected, status
+        # The servers are asked one after the other, so the earlier success on one of them can seem newer.
+        is_marked = ANY if self.model.one_has_missed else bool(success and success.run is None)
+        return ({"exit status": Between(expected, 2) if is_late else expected, "marked": is_marked},
+                {"exit status": status, "marked": "marked as done by hand" in "".join(lines)})
 
     async def metrics(self) -> Pair:
         status, lines = await self.world.ask("--list", "--metrics", self.world.name + "*")
@@ -86,7 +94,7 @@ class Reports:
         expected = {
             "held": self._is_held, "paused": self.model.paused is not None, "waiters": self._waiting,
             "last_success_timestamp_seconds": success and _in_seconds(self._end_of(success)),
-            "last_run_status": last and last.status,
+            "last_run_status": last and last.status, "failing": record.is_failing,
             "last_run_duration_seconds": last and _in_seconds(self._duration(last)),
             "runs_total": record.runs, "skipped_total": record.skips, "lost_total": record.losses,
             "failed_total": record.failures, "unreported_total": record.unreported,
@@ -110,6 +118,31 @@ class Reports:
     def _skips(self) -> Between:
         return Between(self.model.record.skips - self.model.record.doubtful_skips, self.model.record.skips)
 
+    # --- --status ---
+
+    def _failures_since(self) -> Any:
+        """Returns the second number in the line "failures", or None if it is left out."""
+        record, once = self.model.record, self.model.record.once
+        if not record.failures or not once or not once.success:
+            return None
+        end = once.success.end
+        if not once.failures:
+            # The times of different servers are compared, which is not exact.
+            if self.model.is_quorum and any(entry.run.started and entry.run.started.ms == end.ms
+                                            for entry in record.failed_runs):
+                return ANY
+            if any(entry.has_started_since(end) for entry in record.failed_runs):
+                return ANY if once.doubtful_failures else None
+        return Between(once.failures, once.failures + once.doubtful_failures)
+
+    def _done_until(self) -> Any:
+        once = self.model.record.once
+        if not once or not once.done or not once.success or not once.success.run:
+            return None
+        once_ms = once.success.run.options.once_ms
+        until = self.stopwatch.time_of(once.done.plus(once_ms))
+        return {"time": Between(until.low - 1000, until.high), "--once": once_ms}
+
     # --- --list ---
 
     def _row(self, table: str) -> dict[str, str] | None:
@@ -128,7 +161,9 @@ class Reports:
         return "{host} {pid} {command}".format(**self._process(holders[0].run))
 
     def _last_run_cell(self) -> str:
-        last = self.model.record.last_run
+        last = self.model.record.outcome
+        if last and last.end is None:
+            return "status no report"
         return f"status {last.status}" + " (not counted)" * (last.mark == "uncounted") if last else "-"
 
     # --- JSON ---
@@ -189,6 +224,11 @@ class Reports:
             "request": {"host": request[0].options.host, "result": request[1], "refusal": request[2]}
             if request else ANY,
         }
+
+
+def _parse_done_until(text: str | None) -> Any:
+    match = re.fullmatch(r"(.{19}) \(--once (\d+)(ms|s|m|h|d)\)", text or "")
+    return {"time": match[1] + "Z", "--once": int(match[2]) * UNITS_MS[match[3]]} if match else text
 
 
 def _in_seconds(ms: Between) -> Between:
