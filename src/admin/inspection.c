@@ -4,7 +4,6 @@
  */
 #include "admin/inspection.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,9 +11,8 @@
 #include "admin/print/json.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "command/session.h"
-
-#define STACK_BYTES ((size_t)256 * 1024)
 
 struct member {
     struct inspection inspection;
@@ -126,13 +124,8 @@ static void open_member(struct member *member, const struct config *config, size
 /* If this fails, the server is first asked when it has its turn. */
 static void start_thread(struct member *member)
 {
-    pthread_attr_t attributes;
-    if (!is_open(member) || pthread_attr_init(&attributes) != 0)
-        return;
-    pthread_attr_setstacksize(&attributes, STACK_BYTES);
     member->has_thread =
-        pthread_create(&member->thread, &attributes, make_first_request, member) == 0;
-    pthread_attr_destroy(&attributes);
+        is_open(member) && thread_start(&member->thread, make_first_request, member) == 0;
 }
 
 static void join_thread(struct member *member)

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/descriptor.h"
+#include "base/thread.h"
 
 #define WAIT_MS          10000
 #define WAIT_TERMINAL_MS 60000
@@ -395,7 +395,7 @@ bool file_responds(const char *path, const struct deadline *deadline)
     atomic_init(&probe->owners, 2);
     probe->done_fd = eventfd(0, EFD_CLOEXEC);
     pthread_t thread;
-    if (probe->done_fd < 0 || pthread_create(&thread, NULL, probe_run, probe) != 0) {
+    if (probe->done_fd < 0 || thread_start(&thread, probe_run, probe) != 0) {
         atomic_store(&probe->owners, 1);
         probe_drop(probe);
         return false;

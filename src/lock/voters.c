@@ -4,9 +4,7 @@
  */
 #include "lock/voters.h"
 
-#include <pthread.h>
-
-#define STACK_BYTES ((size_t)256 * 1024)
+#include "base/thread.h"
 
 struct call {
     voter_request *request;
@@ -22,17 +20,6 @@ static void *run_call(void *argument)
     return NULL;
 }
 
-static bool start_thread(pthread_t *thread, struct call *call)
-{
-    pthread_attr_t attributes;
-    if (pthread_attr_init(&attributes) != 0)
-        return false;
-    pthread_attr_setstacksize(&attributes, STACK_BYTES);
-    bool has_started = pthread_create(thread, &attributes, run_call, call) == 0;
-    pthread_attr_destroy(&attributes);
-    return has_started;
-}
-
 void voters_ask(struct voters *voters, voter_request *request, const void *context,
                 struct deadline deadline)
 {
@@ -42,7 +29,7 @@ void voters_ask(struct voters *voters, voter_request *request, const void *conte
     for (int i = 0; i < voters->count; i++) {
         bool is_last = i + 1 == voters->count; /* this thread asks it */
         calls[i] = (struct call){request, &voters->all[i], context, &deadline};
-        if (!is_last && start_thread(&threads[thread_count], &calls[i]))
+        if (!is_last && thread_start(&threads[thread_count], run_call, &calls[i]) == 0)
             thread_count++;
         else
             run_call(&calls[i]);

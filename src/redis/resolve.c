@@ -15,6 +15,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/thread.h"
+
 /* The shortest time between two lookups of a name whose addresses are known. */
 #define REFRESH_MS        1000
 #define FAILED_REFRESH_MS 100 /* a holder must find a new address within its head start */
@@ -78,7 +80,7 @@ static struct lookup *lookup_start(const char *name)
     atomic_init(&lookup->error, EAI_AGAIN);
     lookup->done_fd = eventfd(0, EFD_CLOEXEC);
     pthread_t thread;
-    if (lookup->done_fd < 0 || pthread_create(&thread, NULL, lookup_run, lookup) != 0) {
+    if (lookup->done_fd < 0 || thread_start(&thread, lookup_run, lookup) != 0) {
         if (lookup->done_fd >= 0)
             close(lookup->done_fd);
         free(lookup);
