@@ -14,6 +14,7 @@
 #include "cli/config.h"
 #include "cli/warnings.h"
 #include "command/session.h"
+#include "job/descendants.h"
 #include "lock/keys.h"
 
 struct examination {
@@ -211,6 +212,8 @@ int command_doctor(const struct config *config)
 {
     struct examination examination = {.doctor = {.config = config}};
     examine_settings(config);
+    if (!descendants_adopt_orphans())
+        doctor_warn(DESCENDANTS_NOT_ADOPTED);
     examine_lease(&examination);
     for (size_t i = 0; i < config->server_count; i++) {
         const struct server_settings settings = session_server(config, &config->servers[i]);

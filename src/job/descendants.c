@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -12,6 +13,11 @@
 
 #define ENVIRON_BYTES ((size_t)2 * 1024 * 1024) /* more than exec(2) accepts by default */
 #define DESCENDANT    1U                        /* the mark in a table */
+
+bool descendants_adopt_orphans(void)
+{
+    return prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L) == 0;
+}
 
 static bool has_markers(pid_t pid, char *const *markers)
 {
@@ -37,9 +43,20 @@ static bool is_later_pid(pid_t pid, pid_t first)
     return distance >= 0 ? distance < few : distance < -few;
 }
 
+bool descendants_is_below_root(const struct descendants *who, const struct process *process)
+{
+    if (process->parent == who->root)
+        return true;
+    if (who->group == 0 || process->group != who->group)
+        return false;
+    /* when the group has ended, a stranger can get its number */
+    bool is_stranger = process->pid == who->group || process->session != getsid(0);
+    return !is_stranger && getpgid(process->parent) != who->group;
+}
+
 bool descendants_is_child(const struct descendants *who, const struct process *process)
 {
-    if (process->parent != who->root || process->pid == who->except)
+    if (!descendants_is_below_root(who, process) || process->pid == who->except)
         return false;
     bool may_be_older = process->is_hidden ? process->group != who->first
                                            : process->start <= process_ticks(who->since_ms) + 1;
@@ -133,6 +150,8 @@ bool descendants_are_only(const struct descendants *who, pid_t command)
 {
     pid_t children[PROCESS_CHILDREN_MAX];
     struct process process;
+    if (who->group != 0) /* the lists of children lack its orphans */
+        return false;
     /* the command comes first, because its children move to the root when it ends */
     if (command != 0 && (!process_read(command, &process) || process.threads > 1 ||
                          process_read_children(command, children) > 0))

@@ -1,7 +1,10 @@
 /*
  * The processes of a job. redislock is a subreaper, so they stay its descendants, even after a
  * double fork and setsid(2). Children that redislock had before it started the command do not
- * belong to the job. Like those of process.h, these functions do not use malloc.
+ * belong to the job. If the system refuses a subreaper, orphans go to another process, and only
+ * those in the command's own process group can be recognized.
+ *
+ * Like those of process.h, these functions do not use malloc.
  */
 #ifndef REDISLOCK_JOB_DESCENDANTS_H
 #define REDISLOCK_JOB_DESCENDANTS_H
@@ -18,9 +21,18 @@ struct descendants {
     pid_t except;     /* a child of root that does not count: the watchdog process; 0: none */
     int64_t since_ms; /* clock_boot_ms when the job was started: older children do not count */
     pid_t first; /* of the children that started in the same tick, those before it do not count */
+    pid_t group; /* its orphans count as children of a root that cannot adopt them; 0: none */
     /* NULL, or "NAME=value" strings that a child of root must have in its environment */
     char *const *markers;
 };
+
+/* Makes this process a subreaper. Returns false if the system refuses that, as qemu-user does. */
+bool descendants_adopt_orphans(void);
+
+/* The warning for such a system. */
+#define DESCENDANTS_NOT_ADOPTED                                                                    \
+    "this system does not let redislock adopt orphans (PR_SET_CHILD_SUBREAPER), so those outside " \
+    "of the command's own process group can outlive the lock"
 
 /* As process_table_read, but includes hidden descendants. Only the descendants have a mark. */
 bool descendants_find(const struct descendants *who, struct process_table *table);
@@ -42,7 +54,10 @@ int descendants_signal_group(const struct descendants *who, int signal, pid_t gr
  */
 int descendants_signal_marked(const struct process_table *table, unsigned mark, int signal);
 
-/* Returns true if `process` is a child of the root and belongs to the job. */
+/* Returns true if `process` is a child of the root, or an orphan that counts as one. */
+bool descendants_is_below_root(const struct descendants *who, const struct process *process);
+
+/* Returns true if, in addition, it belongs to the job. */
 bool descendants_is_child(const struct descendants *who, const struct process *process);
 
 /*

@@ -15,7 +15,8 @@ struct descendants job_descendants(const struct supervisor_plan *plan)
     return (struct descendants){.root = plan->redislock,
                                 .except = plan->watchdog.pid,
                                 .since_ms = plan->started_ms,
-                                .first = plan->child};
+                                .first = plan->child,
+                                .group = plan->adopts_orphans ? 0 : plan->child};
 }
 
 bool job_is_overdue(const struct job *job)

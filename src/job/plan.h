@@ -53,6 +53,7 @@ struct supervisor_plan {
 
     /* Set by supervisor_prepare; do not change. */
     pid_t redislock;
+    bool adopts_orphans; /* see descendants.h */
     struct watchdog watchdog;
     int timer; /* for the times of the supervisor itself */
     int stop_timer;
