@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/descriptor.h"
@@ -135,6 +137,39 @@ void process_signal(const struct process *process, int signal)
     else if (same)
         kill(process->pid, signal); /* a kernel before 5.3, or one that forbids pidfds */
     descriptor_close(fd);
+}
+
+static int copy_descriptor(int pidfd, int fd)
+{
+#ifdef SYS_pidfd_getfd
+    return (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
+#else
+    (void)pidfd;
+    (void)fd;
+    return -1;
+#endif
+}
+
+/*
+ * A seccomp filter may kill the caller of pidfd_getfd(2), as SystemCallFilter=@system-service of
+ * systemd does. Other filters allow the call, and only a trial shows which kind this one is.
+ */
+static bool survives_copy(int pidfd, int fd)
+{
+    if (prctl(PR_GET_SECCOMP) == 0)
+        return true;
+    pid_t child = fork();
+    if (child == 0) {
+        (void)copy_descriptor(pidfd, fd);
+        _exit(0);
+    }
+    int status;
+    return child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status);
+}
+
+int process_copy_descriptor(int pidfd, int fd)
+{
+    return survives_copy(pidfd, fd) ? copy_descriptor(pidfd, fd) : -1;
 }
 
 int64_t process_ticks(int64_t time_ms)

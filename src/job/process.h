@@ -63,6 +63,12 @@ uint32_t process_signal_bit(int signal);
 /* Sends a signal, unless the PID now belongs to another process. */
 void process_signal(const struct process *process, int signal);
 
+/*
+ * Returns a copy of descriptor `fd` of another process, or -1 if the system does not allow this.
+ * It may fork, so SIGCHLD must not be ignored.
+ */
+int process_copy_descriptor(int pidfd, int fd);
+
 /* Converts a time of clock_boot_ms to the unit of `start`. */
 int64_t process_ticks(int64_t time_ms);
 

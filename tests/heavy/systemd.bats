@@ -350,3 +350,13 @@ start_standby() {
     sd start redislock-token.service
     assert_equal "$(<"$HOME_DIR/redislock.token")" secret
 }
+
+@test "--attach stops its script and releases the lock under SystemCallFilter=@system-service" {
+    printf '%s\n' '#!/bin/sh' "'$FILE_ROOM/bin/redislock' --attach -k 2s --max-runtime 1s attached || exit" \
+        "pwd >>'$HOME_DIR/ran'" 'sleep 20' >"$HOME_DIR/attached.sh"
+    chmod +x "$HOME_DIR/attached.sh"
+    # The unit must outlive the script, or systemd ends the background process.
+    change '^ExecStart=.*' "ExecStart=/bin/sh -c '$HOME_DIR/attached.sh; sleep 20'\nSystemCallFilter=@system-service"
+    started
+    wait_until 10000 key_absent lock:attached
+}

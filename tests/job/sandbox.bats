@@ -72,3 +72,30 @@ setup() {
     run -0 lock -v k -- true
     refute_line_in "$output" "$warning"
 }
+
+# --- Filters and --attach ---
+
+# Prints a script that --max-runtime stops.
+attached_script() {
+    echo '"$REDISLOCK_BIN" -u "unix://$SOCK" --attach -k 2s --max-runtime 200ms k && sleep 20; true'
+}
+
+@test "--attach stops its script and releases the lock under a filter like @system-service" {
+    spawn job "$REDISLOCK_TOOLS/sandbox" system-service sh -c "$(attached_script)"
+    reap job
+    assert_status 143
+    assert_line_stderr 'the script has reached --max-runtime'
+    wait_until 5000 key_absent lock:k
+}
+
+@test "under a filter that allows it, --attach prints its reason to a socket such as the journal's" {
+    need python3
+    need_root 'to copy a descriptor of the script'
+    ! grep -q '^Seccomp:.2' /proc/self/status || skip 'optional: a container may forbid pidfd_getfd(2)'
+    run -0 python3 -c 'import socket, subprocess, sys
+ours, theirs = socket.socketpair()
+subprocess.run(sys.argv[1:], stderr=theirs, timeout=15)
+print(ours.recv(4096, socket.MSG_DONTWAIT).decode())' "$REDISLOCK_TOOLS/sandbox" harmless sh -c "$(attached_script)"
+    assert_line_output 'the script has reached --max-runtime'
+    wait_until 5000 key_absent lock:k
+}
