@@ -21,12 +21,12 @@ struct renewal {
     const struct session *session;
     pthread_t thread;
     bool running;
-    int stop_fd;     /* readable: the thread must end */
+    int64_t first_ms;
+    int end_fd;      /* readable: the thread ends, after a loss or because of renewal_stop */
     int abort_timer; /* readable: it must not wait for a reply any longer */
     int timer;       /* expires when the next renewal is due */
     int stop_timer;  /* of the job */
     int kill_timer;
-    int lost_fd;             /* readable after the lock was lost */
     int failed;              /* how many attempts in a row have failed */
     int timeouts;            /* how many of them have timed out */
     bool failure_warned;     /* a warning has said that the renewals fail */
@@ -36,12 +36,14 @@ struct renewal {
 };
 
 /*
- * Starts the thread, which renews the lock at once. `stop_timer` and `kill_timer` are from
- * clock_timer_open. Returns a descriptor that becomes readable if the lock is lost, or -1 after a
- * warning if the system refuses the thread. Then it can be called again.
+ * Starts the thread. It first renews the lock at `first_ms` (clock_boot_ms), or earlier if a
+ * connection closes. `stop_timer` and `kill_timer` are from clock_timer_open.
+ *
+ * Returns a descriptor that becomes readable if the lock is lost; do not use it after renewal_stop.
+ * Returns -1 after a warning if the system refuses the thread. Then it can be called again.
  */
-int renewal_start(struct renewal *renewal, const struct session *session, int stop_timer,
-                  int kill_timer);
+int renewal_start(struct renewal *renewal, const struct session *session, int64_t first_ms,
+                  int stop_timer, int kill_timer);
 
 /*
  * Waits until the thread has ended, if it was started. An attempt that is under way gets only a moment.

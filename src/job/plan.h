@@ -2,15 +2,12 @@
 #ifndef REDISLOCK_JOB_PLAN_H
 #define REDISLOCK_JOB_PLAN_H
 
-#include <poll.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 #include "job/child.h"
 #include "job/watchdog.h"
-
-#define SUPERVISOR_SOCKETS_MAX 16
 
 enum supervisor_reason {
     SUPERVISOR_ENDED,   /* the command ended by itself, or because of a signal */
@@ -31,17 +28,13 @@ struct supervisor_plan {
     bool kill_after_signal; /* also between the end of an interrupted command and KILL */
 
     /* The lease. Without a lock, its times are CLOCK_NEVER. */
-    int64_t renew_at_ms; /* when `start_renewal` is due */
-    int64_t stop_at_ms;  /* when the command gets the stop signal, unless the lease is renewed */
-    int64_t kill_at_ms;  /* when the job gets KILL */
-    /* if one of these connections has an event, `start_renewal` is due at once */
-    struct pollfd sockets[SUPERVISOR_SOCKETS_MAX];
-    size_t socket_count;
-    bool stop_if_lost; /* false: --on-lost warn */
+    int64_t stop_at_ms; /* when the command gets the stop signal, unless the lease is renewed */
+    int64_t kill_at_ms; /* when the job gets KILL */
+    bool stop_if_lost;  /* false: --on-lost warn */
 
     /*
      * Starts the renewal thread. Returns a descriptor that becomes readable if the lock is lost. If
-     * it returns -1, it is called again a little later.
+     * it returns -1, it is called again a little later. NULL: there is no lock.
      */
     int (*start_renewal)(void *context, int stop_timer, int kill_timer);
     /* Called when the job is stopped, or was killed by the watchdog process. `signal` 0: the job

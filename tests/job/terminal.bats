@@ -105,7 +105,7 @@ expect ready-42
 send \x1a
 expect Stopped
 expect =>
-line jobs -l | grep -c Stopped; ps -o stat= -o comm= -t $(tty | cut -c6-) | sed 's/^/is /' | sort
+line jobs -l | grep -c Stopped; ps -o state= -o comm= -t $(tty | cut -c6-) | sed 's/^/is /' | sort
 expect is T
 expect redislock
 expect is T

@@ -335,6 +335,6 @@ COMMANDS
         assert_no_keys_left
     done <<'LIMITS'
 10 cannot start the thread that renews the lock
-12 cannot start the thread that renews the lock
+11 cannot start the thread that renews the lock
 LIMITS
 }

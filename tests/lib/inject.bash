@@ -48,6 +48,8 @@ waiting_run:signalfd4 EMFILE  the same
 long_run:signalfd4 EMFILE     the same
 attached:signalfd4 EMFILE     the same
 long_run:write   sure         the eventfd that stops the thread always has room
+short_run:write  sure         the same
+waiting_run:write sure        the same
 attached:write   sure         the same
 attaching:write  sure         the same
 '

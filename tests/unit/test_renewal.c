@@ -1,6 +1,5 @@
 /* Whether the renewal thread keeps a job alive while some of its attempts fail. */
 #include <stdlib.h>
-#include <sys/eventfd.h>
 
 #include "check.h"
 #include "command/renewal.h"
@@ -51,13 +50,13 @@ static struct job run_job(const char *const *arguments, const enum step *steps)
 {
     struct session session;
     struct renewal renewal = {.session = NULL};
-    eventfd_t lost;
     session_fixture_hold(&session, arguments)->renew = renew;
     job = (struct job){.next = steps,
                        .stop_timer = clock_timer_open(lease_stop_at(&session.lease, simulated_ms)),
                        .kill_timer = clock_timer_open(lease_kill_at(&session.lease, simulated_ms))};
-    simulated_ms = lock_renew_at(session.lock);
-    if (eventfd_read(renewal_start(&renewal, &session, job.stop_timer, job.kill_timer), &lost) != 0)
+    int lost_fd = renewal_start(&renewal, &session, lock_renew_at(session.lock), job.stop_timer,
+                                job.kill_timer);
+    if (lost_fd < 0 || ppoll(&(struct pollfd){lost_fd, POLLIN, 0}, 1, NULL, NULL) != 1)
         abort();
     renewal_stop(&renewal);
     job.messages = session_fixture_close(&session);
