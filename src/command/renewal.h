@@ -46,7 +46,8 @@ int renewal_start(struct renewal *renewal, const struct session *session, int64_
                   int stop_timer, int kill_timer);
 
 /*
- * Waits until the thread has ended, if it was started. An attempt that is under way gets only a moment.
+ * Waits until the thread has ended, if it was started. A renewal that is under way gets only a
+ * moment, but a subscription gets the whole time of an attempt.
  */
 void renewal_stop(struct renewal *renewal);
 
