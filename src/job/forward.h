@@ -18,8 +18,10 @@ struct forward {
     sigset_t received; /* by the command, of those that can end it */
     struct signalfd_siginfo last;
     int64_t last_ms;
-    bool command_suspended; /* in its own process group, where no shell continues it */
-    bool tstp_forwarded;    /* redislock suspends itself when the command is suspended */
+    bool command_ended;     /* its PID may now belong to another process */
+    bool command_suspended; /* while redislock runs, so no shell continues it */
+    bool
+        awaits_suspension; /* after TSTP: redislock suspends itself when the command is suspended */
 };
 
 struct forward forward_make(struct job *job);
@@ -50,11 +52,16 @@ void forward_prepare(struct forward *forward, const struct signalfd_siginfo *inf
 /* Returns false if the terminal has sent the signal to the job, and for CONT after the lease. */
 bool forward_is_needed(const struct forward *forward, const struct signalfd_siginfo *info);
 
-/* Sends a signal to the running command. */
-void forward_send(struct forward *forward, int signal);
+/* Call this after TSTP for the running command, whether it was forwarded or has arrived already. */
+void forward_on_tstp(struct forward *forward);
 
-/* Call this when `signal` has suspended the command. After ^Z or TSTP, it suspends redislock. */
+/*
+ * Call these with the results of waitpid(2) for the command. A suspended command also suspends
+ * redislock if that has received TSTP, or if the caller's shell must take the terminal back.
+ */
 void forward_on_suspended(struct forward *forward, int signal);
+void forward_on_continued(struct forward *forward);
+void forward_on_ended(struct forward *forward);
 
 /* Continues the command if it is suspended, so that it receives a signal such as TERM. */
 void forward_continue(struct forward *forward);

@@ -307,6 +307,81 @@ wait 0
 END
 }
 
+# --- A command that makes its own process group ---
+
+@test "the signals of the terminal reach a command in another process group exactly once" {
+    run on_pty "$REDISLOCK_BIN" -u "unix://$SOCK" k -- "$REDISLOCK_TOOLS/launch" --group -- "$WITNESS" --signals inf <<'END'
+expect ready
+send \x03
+expect signal INT
+never 200 signal INT
+send \x1c
+expect signal QUIT
+never 200 signal QUIT
+size 33 101
+expect signal WINCH
+never 200 signal WINCH
+END
+    assert_status 0
+}
+
+@test "^Z, fg and ^C work with timeout" {
+    on_shell <<'END'
+expect =>
+line $L k -- timeout 99 sh -c 'echo $$ >$LOG; echo ready-$((6*7)); exec sleep 99'
+expect ready-42
+send \x1a
+expect Stopped
+expect =>
+line until ps -o state= -p $(<$LOG) | grep -q T; do sleep 0.02; done; (while ps -o state= -p $(<$LOG) | grep -q T; do sleep 0.02; done; echo runs-$((6*7))) & fg %1
+expect runs-42
+send \x03
+expect =>
+line echo "status $?; locked $(redis-cli -s $SOCK exists lock:k)"
+expect status 130; locked 0
+line exit
+wait 0
+END
+}
+
+# --- A command that is suspended alone ---
+
+@test "on a terminal, STOP for the command alone does not suspend redislock" {
+    local wrapper
+    for wrapper in env 'timeout 99'; do
+        # shellcheck disable=SC2086 # words on purpose
+        run on_pty "$REDISLOCK_BIN" -u "unix://$SOCK" -v -t "$(lease 1500)" k -- $wrapper sh -c \
+            'command=$$; [ "$0" = env ] || command=$PPID; kill -STOP $command' "$wrapper" <<'END'
+expect renewed the lock
+END
+        assert_status 0
+        rcli flushall
+    done
+}
+
+@test "redislock is suspended with a command that answers ^Z with STOP, or suspends itself" {
+    on_shell <<'END'
+expect =>
+line $L k -- bash -c 'trap "kill -STOP \\$\\$; exit 5" TSTP; echo ready-$((6*7)); while :; do read -t 0.02 <>$LOG.never; done'
+expect ready-42
+send \x1a
+expect Stopped
+expect =>
+line fg; echo "status $?"
+expect status 5
+line $L k -- sh -c 'kill -TSTP $$; exit 6'
+expect Stopped
+line fg; echo "status $?"
+expect status 6
+line $L k -- bash --norc -ic 'suspend; exit 7'
+expect Stopped
+line fg; echo "status $?"
+expect status 7
+line exit
+wait 0
+END
+}
+
 # --- Without a terminal ---
 
 @test "--foreground without a terminal keeps the caller's process group" {
