@@ -40,7 +40,7 @@ load ../lib/locks
 @test "redislock ends with the signal of its command only if redislock has received it, too" {
     need perl
     local wait_status='print(($? >> 8) . " " . ($? & 127))'
-    run perl -e "system(@ARGV); $wait_status" "$REDISLOCK_BIN" -u "unix://$SOCK" k -- sh -c 'kill -KILL $$'
+    run --separate-stderr perl -e "system(@ARGV); $wait_status" "$REDISLOCK_BIN" -u "unix://$SOCK" k -- sh -c 'kill -KILL $$'
     assert_output '137 0'
     run perl -e "system(@ARGV); $wait_status" "$REDISLOCK_BIN" -u "unix://$SOCK" k -- \
         sh -c 'kill -TERM $PPID; exec sleep 10'

@@ -126,7 +126,9 @@ assert_column() {
     start_table
     kill -KILL "$(pid_of command)"
     assert_column killed 137
-    assert_one_line '; send TERM to redislock to stop them'
+    assert_equal "${#stderr_lines[@]}" 2
+    assert_line_stderr 'the command was killed by signal 9'
+    assert_line_stderr '; send TERM to redislock to stop them'
 }
 
 @test "status 143 counts as a killed command, also in the foreground" {

@@ -268,7 +268,7 @@ COMMANDS
         -- tail /dev/zero
     reap job 30000
     assert_status 137
-    assert_no_stderr
+    assert_one_line 'the command was killed by signal 9'
     assert_equal "$(memory_kills)" 1
     assert_no_keys_left
 }
