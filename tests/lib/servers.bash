@@ -171,10 +171,13 @@ cluster_start() {
 }
 
 _cluster_node() {
-    local try bus
+    local try bus bus_option
     for ((try = 0; try < 10; try++)); do
         free_port bus
-        if redis_start "$1" --tcp --cluster-enabled yes --cluster-port "$bus" \
+        bus_option=(--cluster-port "$bus")
+        # Redis 6 lacks this option, and adds 10000 to its port.
+        [[ $("${REDIS_SERVER:-redis-server}" --version) != *' v=6.'* ]] || bus_option=()
+        if redis_start "$1" --tcp --cluster-enabled yes "${bus_option[@]}" \
             --cluster-config-file nodes.conf --cluster-node-timeout "${NODE_TIMEOUT:-2000}" \
             --cluster-replica-validity-factor 0 --repl-diskless-sync-delay 0 2>"$ROOM/node.err"; then
             return 0
