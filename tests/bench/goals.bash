@@ -148,10 +148,10 @@ section_goals() {
     if [[ -n $baseline ]]; then
         goals_baseline
         goals_once
-        goals_unlock
     else
         skip "comparisons with $baseline_version: this is not a full clone"
     fi
+    goals_unlock
     goals_record
     goals_tls
     goals_names

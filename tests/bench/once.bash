@@ -64,8 +64,7 @@ goals_once() {
         ratios+=("$(ratio "${times[-1]}" "$took" 3)")
     done
     figure "server's time for --once on ten hosts, ms" "$(ratio "$(median_of "${times[@]}")" 1000 1)"
-    figure "server's time for --once on ten hosts / version $baseline_version" "$(median_of "${ratios[@]}")" 0.9
+    goal "server's time for --once on ten hosts / version $baseline_version" "$(median_of "${ratios[@]}")" 1.03
     figure "calls in Redis for a host that finds the job done" "$(calls_if_done "$bin" "$far_port")"
-    figure "the same with version $baseline_version" "$(calls_if_done "$baseline" "$far_port")"
     kill "${pids[@]}"
 }

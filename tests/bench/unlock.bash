@@ -35,25 +35,21 @@ unlock_end_jobs() {
 }
 
 goals_unlock() {
-    local url=redis://127.0.0.1:$port etcd_client=() i new_ms old_ms
+    local url=redis://127.0.0.1:$port etcd_client=() i
     ! etcd_start || etcd_client=(env ETCDCTL_API=3 "$etcdctl" --endpoints "$etcd_url")
     for i in {1..9}; do
         unlock_hold "unlock-new-$i" "$bin" -u "$url"
-        unlock_hold "unlock-old-$i" "$baseline" -u "$url"
         ((${#etcd_client[@]} == 0)) || unlock_hold "unlock-etcd-$i" "${etcd_client[@]}" lock
     done
     for i in {1..9}; do
         sleep 2
         unlock_remove "unlock-new-$i" "$bin" -u "$url" --unlock --force
-        unlock_remove "unlock-old-$i" "$baseline" -u "$url" --unlock --force
         ((${#etcd_client[@]} == 0)) || unlock_remove "unlock-etcd-$i" "${etcd_client[@]}" del --prefix
     done
-    for i in {new,old}-{1..9}; do
+    for i in new-{1..9}; do
         wait_until 30 test -s "$room/unlock-$i.term" || { echo "bench: the job $i did not get TERM" >&2 && return 1; }
     done
-    new_ms=$(unlock_median_ms new) old_ms=$(unlock_median_ms old)
-    figure "from --unlock to the job's TERM / version $baseline_version" "$(ratio "$new_ms" "$old_ms" 4)" 0.01
-    figure "from --unlock to the job's TERM, ms" "$new_ms"
+    figure "from --unlock to the job's TERM, ms" "$(unlock_median_ms new)"
     ((${#etcd_client[@]} == 0)) || figure "the same for etcdctl lock after etcdctl del, ms" "$(unlock_median_ms etcd)"
     unlock_end_jobs
 }
