@@ -50,7 +50,7 @@ static struct sock_fprog filter_of(const char *rule)
 int main(int argc, char **argv)
 {
     if (argc == 2 && strcmp(argv[1], "--help") == 0) {
-        fputs(help, stdout);
+        (void)fputs(help, stdout);
         return 0;
     }
     if (argc < 3)
