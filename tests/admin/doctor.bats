@@ -266,7 +266,8 @@ END
     assert_status 69
     verdict failure 'CLUSTERDOWN .*; check the cluster'
     URL=redis://$tcp/1 doctor --connect-timeout 300ms
-    verdict failure 'SELECT is not allowed .*; remove the database from --url'
+    # Valkey 9 can have several databases in a cluster.
+    verdict failure 'SELECT is not allowed .*; remove the database from --url|out of range; use an existing database'
     URL=redis+sentinel://$tcp/mymaster doctor --connect-timeout 300ms
     verdict failure "unknown command .SENTINEL.*; use the addresses of the sentinels"
     URL=rediss://$tcp doctor --connect-timeout 300ms --insecure
