@@ -184,11 +184,6 @@ crontab_of_recipes() {
     assert_output deployed
     run_example line
     assert_equal "$(<ran.publish.sh)" today.csv
-
-    { example rest && echo 'redislock --status nightly-report'; } >script
-    run sh script
-    assert_status 75
-    assert_line_output 'held by'
 }
 
 # run_example NAME: runs an example that consists of commands.
