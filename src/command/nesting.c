@@ -36,7 +36,7 @@ static bool is_local_process(const struct holder *holder)
     char name[64];
     struct process process;
     process_read_name((pid_t)holder->pid, name, sizeof(name));
-    return strcmp(name, holder->command) == 0 ||
+    return strcmp(name, holder->stored_command) == 0 ||
            (process_read((pid_t)holder->pid, &process) && nested_is_redislock(&process));
 }
 

@@ -213,11 +213,8 @@ int report_exhausted(const struct config *config, int64_t attempts)
 /* Another host may start the same job through another program, such as nice(1). */
 static bool seems_another_job(const struct config *config, const struct lock_success *success)
 {
-    char host[HOLDER_FIELD_MAX + 1];
-    if (success->other_once_ms <= 0)
-        return false;
-    holder_read_host(host);
-    return success->other_once_ms != config->once_ms || strcmp(success->host, host) == 0;
+    return success->other_once_ms > 0 &&
+           (success->other_once_ms != config->once_ms || success->other_is_local);
 }
 
 void report_done(const struct config *config, const struct lock_success *success)

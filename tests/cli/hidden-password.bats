@@ -74,6 +74,31 @@ log_in_with() {
     assert_line_output '\+subscribe'
 }
 
+# on_host NAME ARGUMENT...: runs redislock on a host with this name.
+on_host() {
+    unshare --uts sh -c 'hostname "$0" && exec "$@"' "$1" "$REDISLOCK_BIN" -u "unix://$SOCK" "${@:2}"
+}
+
+@test "a run on this host is recognised, as another job and as an ancestor" {
+    need_root 'to change the host name'
+    log_in_with redis
+    on_host redis-1 --once 1h job -- true
+    run -0 --separate-stderr on_host redis-1 --once 1h job -- false
+    assert_one_line "already done by \*{5}-1, .*but that was 'true'"
+    [[ $(readlink /proc/self/ns/pid) == 'pid:[4026531836]' ]] ||
+        skip 'optional: in a container, a process ID does not identify the holder'
+    run -75 on_host redis-1 job -- env -u REDISLOCK_FENCE "$REDISLOCK_BIN" -u "unix://$SOCK" -w 5 job -- true
+    assert_line_output 'was started by that job'
+}
+
+@test "a script that holds the lock with --attach is recognised as an ancestor" {
+    [[ $(readlink /proc/self/ns/pid) == 'pid:[4026531836]' ]] ||
+        skip 'optional: in a container, a process ID does not identify the holder'
+    log_in_with bash
+    REDISLOCK_URL=unix://$SOCK run -75 bash -c '"$0" --attach job && "$0" -w 5 job -- true; exit' "$REDISLOCK_BIN"
+    assert_line_output 'was started by that job'
+}
+
 @test "the program of another job is hidden after it is decoded" {
     log_in_with 'a b:c'
     ln -s /bin/true "$ROOM/a b:c"
