@@ -113,8 +113,8 @@ attached() {
     status=0
     "$REDISLOCK_BIN" --attach=$script "$NAME" 2>"$CASE/err" || status=$?
     [[ $status == 0 ]] || return 0
-    for background in $(case_processes); do
-        [[ $background == "$script" ]] || strace_to "$background"
+    for background in $(case_processes); do # a second strace would empty the trace
+        [[ $(process_session "$background") != "$background" ]] || strace_to "$background"
     done
     end_of "$script"
     wait_until 30000 no_case_processes || status=hangs

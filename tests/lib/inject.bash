@@ -182,7 +182,7 @@ inject() {
     done
     printf '# %s: %d of %d calls failed in a run of their own\n' "$scenario" "$hits" "$tried" >&3
     ((hits > 0 && hits >= ${#cases[@]} * 3 / 4)) ||
-        { fail "$scenario: of ${#cases[@]} calls only $hits were seen to fail" && return 1; }
+        { fail "$scenario: of ${#cases[@]} calls only $hits were seen to fail"; return 1; }
     return "$wrong"
 }
 declare -A first=()
