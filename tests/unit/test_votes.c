@@ -106,7 +106,7 @@ static void test_refusals(void)
     votes("aaa");
     locks[1].blocker.age_ms = 1000;
     CHECK_INT(index_of(votes_find_held(&voters)), 1, "a holder is reported with its largest age");
-    locks[2].blocker.holder.host[0] = 'x';
+    locks[2].blocker.holder.stored_host[0] = 'x';
     CHECK_INT(votes_count_held_by(&voters, &locks[0].blocker.holder), 2,
               "the same process ID on another host is another run");
 }
