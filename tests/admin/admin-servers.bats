@@ -71,7 +71,7 @@ assert_all_modes() {
 
 @test "history, pause and --reset work with the ACL of 0.1.0" {
     redis_start
-    assert_equal "$(rcli acl setuser cron on '>sesame' '~lock:*' '&lock:*' \
+    assert_equal "$(rcli acl setuser cron on '>sesame' '~lock:*' resetchannels '&lock:*' \
         +{eval,evalsha,get,set,del,exists,type,pexpire,pttl,hget,hmget,hset,hincrby,time,select,zadd,zrem,zrange} \
         +{zcard,zrank,zscore,zrangebyscore,zremrangebyscore,hgetall,scan,'cluster|slots',multi,exec,subscribe} \
         +{unsubscribe,publish,pubsub,asking,wait})" OK

@@ -281,8 +281,10 @@ END
 
     redis_start few --min-replicas-to-write 1
     redis_use few
-    doctor --connect-timeout 300ms
-    verdict failure 'NOREPLICAS .*; start the missing replicas, or give redislock a server of its own'
+    if ! rcli info server | grep -q '^redis_version:6'; then # which ignores this setting for scripts
+        doctor --connect-timeout 300ms
+        verdict failure 'NOREPLICAS .*; start the missing replicas, or give redislock a server of its own'
+    fi
     rcli config set min-replicas-to-write 0 >/dev/null
     doctor --connect-timeout 300ms --wait-replicas 1
     verdict failure '0 of 1 replicas acknowledged .*; start the missing replicas, or reduce --wait-replicas'
@@ -319,7 +321,7 @@ END
 
 @test "--doctor warns about a user without a password" {
     redis_start own --tcp
-    rcli_at own acl setuser cron on nopass '~lock:*' '&lock:*' +@all
+    rcli_at own acl setuser cron on nopass '~lock:*' resetchannels '&lock:*' +@all
     URL=redis://127.0.0.1:$(redis_port own) doctor --user cron
     assert_status 0
     verdict warning 'user cron has no password'

@@ -132,7 +132,7 @@ assert_explained() {
 @test "the prefix for status 76 avoids the other program's key, and needs no other ACL" {
     local prefix
     prefix=$(sed -nE 's/^\| 76 .*`--prefix ([^`]+)`.*/\1/p' "$ROOT/docs/troubleshooting.md")
-    rcli acl setuser cron on '>secret' '~lock:*' '&lock:*' +@all
+    rcli acl setuser cron on '>secret' '~lock:*' resetchannels '&lock:*' +@all
     rcli lpush lock:job theirs
     REDISCLI_AUTH=secret run -76 redislock --user cron job -- true
     REDISCLI_AUTH=secret run -0 redislock --user cron --prefix "$prefix" job -- true

@@ -69,7 +69,7 @@ finish() {
     rcli del lock:job
     rcli rpush lock:job a b
     finish job
-    assert_one_line "cannot release the lock: unix://$SOCK: WRONGTYPE "
+    assert_one_line "cannot release the lock: unix://$SOCK: (ERR Error running script .*)?WRONGTYPE "
     assert_equal "$(rcli lrange lock:job 0 -1)" $'a\nb'
 }
 

@@ -12,7 +12,7 @@ setup_file() {
     one_server_setup_file
     # A node of a cluster needs two seconds until it answers, so its tests are among the last.
     redis_start cluster --tcp --cluster-enabled yes
-    rcli_at cluster cluster addslotsrange 0 16383 >/dev/null
+    rcli_at cluster cluster addslots {0..16383} >/dev/null
 }
 
 # --- Mutual exclusion ---

@@ -57,7 +57,7 @@ cluster_is() {
 @test "a report and a new run wait for a cluster that is down but allows reads" {
     _cluster_node main
     rcli config set cluster-allow-reads-when-down yes >/dev/null
-    rcli cluster addslotsrange 0 16383 >/dev/null
+    rcli cluster addslots {0..16383} >/dev/null
     wait_until 20000 cluster_is ok
     URL=redis+cluster://127.0.0.1:$(redis_port main)
     runs holder -v --once 1h job

@@ -407,7 +407,7 @@ promote_replica() {
 
 @test "a lock that a frozen primary grants after the failover is acquired again from the new one" {
     sentinel_and_servers 1
-    lock job -- true # the server caches the scripts
+    lock other-job -- true # the server caches the scripts; the replica may miss the release
     redis_freeze master
     spawn job lock --connect-timeout 60 job -- "$WITNESS" --out "$ROOM/ready" --signals inf --exit-on TERM
     wait_until 60000 moved_to replica1
