@@ -390,7 +390,7 @@ STEPS
     assert_field 'last success' none
     assert_field 'no report' "1 \(crashed, killed or disconnected\); the last one: $HOSTNAME, [0-9: -]{19}"
     run lock --list
-    assert_line_output '^job .* -; never succeeded; 1 did not report; requested [0-9.]+m?s ago: it started the job$'
+    assert_line_output '^job .* status no report; never succeeded; 1 did not report; requested [0-9.]+m?s ago: it started the job$'
 
     run lock --once 1ms job -- true
     run lock --once 1ms job -- false

@@ -99,6 +99,16 @@ static void test_old_records(struct record one, struct record other)
     CHECK_INT(merged(&one, &other).runs, 2, "a run counts once, although its times differ");
 }
 
+static void test_failures_since_success(struct record one, struct record other)
+{
+    add_run(&one, 1, 2 * MINUTE_MS, 0);
+    add_run(&other, 1, 2 * MINUTE_MS - 1, 0);
+    add_run(&one, 2, MINUTE_MS, 1);
+    one.once.failures = 1;
+    CHECK_INT(merged(&one, &other).once.failures, 1, "a failure after a common success counts");
+    CHECK_INT(merged(&other, &one).once.failures, 1, "also if the first server has missed it");
+}
+
 int main(void)
 {
     for (int64_t ahead_ms = -HOUR_MS; ahead_ms <= HOUR_MS; ahead_ms += HOUR_MS) {
@@ -106,6 +116,7 @@ int main(void)
         const struct record other = server_with_clock(ahead_ms);
         test_missed_success(one, other);
         test_missed_failure(one, other);
+        test_failures_since_success(one, other);
         test_missed_request(one, other);
         test_old_records(one, other);
     }

@@ -41,17 +41,21 @@ static void add_success(struct once_record *sum, const struct once_record *other
     const bool is_same = other->success_duration_ms == sum->success_duration_ms &&
                          llabs(later_ms) < RECORD_SAME_TIME_MS;
     const int64_t until_ms = other->done_until_ms > 0 ? other->done_until_ms + shift_ms : 0;
-    if (is_same) /* one server that has missed a --reset is enough to skip a run */
+    if (is_same) {
+        /* one server that has missed a --reset is enough to skip a run */
         sum->done_until_ms = clock_max(sum->done_until_ms, until_ms);
+        if (other->failures > sum->failures)
+            sum->failures = other->failures;
+    } else if (later_ms > 0) {
+        sum->done_until_ms = until_ms;
+        sum->failures = other->failures;
+    }
     if (later_ms <= 0)
         return;
-    if (!is_same)
-        sum->done_until_ms = until_ms;
     sum->success_end_ms += later_ms;
     memcpy(sum->success_host, other->success_host, sizeof(sum->success_host));
     sum->success_duration_ms = other->success_duration_ms;
     sum->window_ms = other->window_ms;
-    sum->failures = other->failures;
 }
 
 static void add_once(struct once_record *sum, const struct once_record *other, int64_t shift_ms)
