@@ -167,7 +167,7 @@ crontab_of_recipes() {
 
 @test "every example in redislock(1) works" {
     export PAGE=redislock.1
-    assert_equal "$(examples | wc -l)" 4
+    assert_equal "$(examples | wc -l)" 3
 
     { echo "REDISLOCK_URL=unix://$SOCK" && example once; } >./crontab
     here crontab

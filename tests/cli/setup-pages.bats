@@ -60,7 +60,7 @@ readme() {
 
 # Removes hosts, times and the widths of columns from the output of --status.
 without_details() {
-    sed -E 's/ +/ /g; s/^( hosts| last success| attempts [0-9]+) .*/\1/; s/^ [0-9-]+ [0-9:]+ [^ ]+ [^ ]+//'
+    sed -E 's/ +/ /g; s/^( hosts| last success| done until| attempts [0-9]+) .*/\1/; s/^ [0-9-]+ [0-9:]+ [^ ]+ [^ ]+//'
 }
 
 @test "the README shows the real output of --status" {
