@@ -118,6 +118,7 @@ struct lock {
     int64_t acquired_ms;    /* when the run got the lock */
     bool needs_repair;      /* a server of the quorum lacks the lock */
     const char *polling;    /* why a waiter polls; NULL: the server wakes it */
+    bool lacks_pubsub;      /* it polls, because the user may not subscribe */
     int64_t queue_number;   /* 0: none yet */
     struct missing_holder missing;
     struct seen_pause seen_pause;

@@ -205,7 +205,7 @@ END
 0.4.0+ 75  acquire; redislock --reset j >/dev/null
 0.4.0+ 7   events --forward command j -c 'trap "exit 7" TERM; kill $PPID; while :; do sleep 0.1; done'
 0.4.0+ 0   redislock j true; redislock j ./missing; labels; metrics; json --status j
-0.4.0+ 75  redislock --once 1h j -c 'trap exit TERM; kill $PPID; while :; do sleep 0.1; done'; labels; json --status j
+0.4.0+ 75  redislock --once 1h j -c 'trap "exit 0" TERM; kill $PPID; while :; do sleep 0.1; done'; labels; json --status j
 0.4.0+ 75  redislock --pause 1h j >/dev/null; redislock --once 1h j true; labels; json --status j
 END
 }

@@ -70,7 +70,7 @@ static void note_polling(void *context, const struct lock_blocker *blocker, cons
     (void)blocker;
     if (polling == NULL)
         trial->waiter = WAITER_IS_WOKEN;
-    else if (failure_is(trial->waiting->failure, FAILURE_DENIED))
+    else if (trial->waiting->lacks_pubsub)
         trial->waiter = WAITER_LACKS_PERMISSION;
     else
         trial->waiter = WAITER_POLLS;
