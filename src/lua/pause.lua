@@ -25,8 +25,8 @@ local function pause()
   set_shared_holder(text, duration)
   if earlier and earlier ~= text then
     redis.call('ZREM', KEYS[4], earlier)
-    wake_first() -- the new pause may end sooner
   end
+  wake_all() -- an expiry sends no message, so each waiter must set its own timer for the end of the pause
   add_pause_id(make_pause_id(request_token))
   keep_record(duration) -- --list finds the pause by this key
   return {'OK', rest}

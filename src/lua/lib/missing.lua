@@ -55,7 +55,7 @@ local function why_holder_may_run(asking, waiter, is_exhausted)
   local knows_last_holder = asking.known_fence > 0 and asking.known_fence == get_number(FIELD.last_fence)
   if asking.known_mark and not has_ended(asking.known_fence, asking.known_mark) then
     return 'known holder'
-  elseif find_pause() then
+  elseif find_pause() and not is_exhausted then
     return nil -- no run can start, and waiters see the pause instead of a holder
   elseif is_woken and not knows_last_holder then
     return 'listening'

@@ -11,18 +11,18 @@ OUR_ID, OTHER_ID = PAUSE.token[:16] + " ", OTHER.token[:16] + " "
 
 # --- PAUSE and RESUME ---------------------------------------------------------------------------------
 
-row("a pause does not affect the holder or the waiters",
-    given=held_by(OTHER) | waiting(ANN),
+row("a pause does not affect the holder, and wakes the waiters",
+    given=held_by(OTHER) | waiting(ANN, BOB),
     send=pause(HOUR), reply=ok(replaced_left=0),
-    then=holders({NEW_PAUSE: HOUR}) | written(pauses=OUR_ID))
+    then=holders({NEW_PAUSE: HOUR}) | written(pauses=OUR_ID), messages=[go(ANN), go(BOB)])
 
 row("the record lasts as long as the pause",
     given=EMPTY,
     send=pause(200 * DAY), reply=ok(replaced_left=0),
     then=holders({NEW_PAUSE: 200 * DAY}) | data(pauses=OUR_ID, record_ttl=200 * DAY))
 
-row("a pause replaces an earlier one and wakes the first waiter",
-    given=PAUSED | waiting(ANN, BOB),
+row("a pause replaces an earlier one",
+    given=PAUSED | waiting(ANN),
     send=pause(MINUTE), reply=ok(replaced_left=HOUR),
     then=data(holders={NEW_PAUSE: NOW + MINUTE}) | written(pauses=OUR_ID), messages=[go(ANN)])
 

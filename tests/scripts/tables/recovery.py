@@ -24,6 +24,10 @@ for event, remains in {
         given=remains, subscribers=[CHANNEL],
         send=NEW_RUN, reply=missing(), messages=[WAKE])
 
+row("in a pause, a new run does not give up on a last attempt whose key is missing",
+    given=begun(OTHER) | data(attempts=f"1:{OTHER.start}") | PAUSED, subscribers=[CHANNEL],
+    send=acquire(US, yields_to="listening", once=HOUR, attempts=1), reply=missing(), messages=[WAKE])
+
 row("a new run wakes the holder if the user may not run PUBSUB",
     given=begun(OTHER), subscribers=[CHANNEL], without="pubsub",
     send=NEW_RUN, reply=missing(), messages=[WAKE])
