@@ -1,5 +1,5 @@
 /*
- * Reads the clocks, waits for deadlines, and computes the pauses between attempts.
+ * Reads the clocks, waits for deadlines, and computes the delays between attempts.
  */
 #include "base/clock.h"
 
@@ -11,7 +11,7 @@
 
 #include "base/secret.h"
 
-#define PAUSE_MAX_MS   1000
+#define DELAY_MAX_MS   1000
 #define ATTEMPT_MAX_MS 8000
 
 static int64_t read_ms(clockid_t clock)
@@ -98,28 +98,28 @@ enum failure deadline_wait(int fd, short events, const struct deadline *deadline
     }
 }
 
-int64_t pause_jitter(int64_t ms)
+int64_t clock_jitter(int64_t ms)
 {
     int64_t span = ms * 2 / 5;
     return ms - span / 2 + random_below((uint32_t)span + 1);
 }
 
-struct deadline pause_next_attempt(struct pause *pause, int64_t least_ms,
-                                   const struct deadline *deadline)
+struct deadline backoff_begin_attempt(struct backoff *backoff, int64_t least_ms,
+                                      const struct deadline *deadline)
 {
     int64_t now = clock_boot_ms();
-    if (pause->until_ms != 0 && now >= pause->until_ms)
-        pause->attempt_ms = clock_min(2 * pause->attempt_ms, ATTEMPT_MAX_MS);
-    pause->until_ms = now + (pause->attempt_ms > least_ms ? pause->attempt_ms : least_ms);
-    return deadline_sooner(*deadline, pause->until_ms);
+    if (backoff->until_ms != 0 && now >= backoff->until_ms)
+        backoff->attempt_ms = clock_min(2 * backoff->attempt_ms, ATTEMPT_MAX_MS);
+    backoff->until_ms = now + (backoff->attempt_ms > least_ms ? backoff->attempt_ms : least_ms);
+    return deadline_sooner(*deadline, backoff->until_ms);
 }
 
-enum failure pause_wait(struct pause *pause, const struct deadline *deadline)
+enum failure backoff_wait(struct backoff *backoff, const struct deadline *deadline)
 {
-    int64_t until = clock_boot_ms() + pause_jitter(pause->next_ms);
+    int64_t until = clock_boot_ms() + clock_jitter(backoff->delay_ms);
     struct deadline wait = deadline_sooner(*deadline, until);
     enum failure result = deadline_wait(-1, 0, &wait);
-    pause->next_ms = clock_min(2 * pause->next_ms, PAUSE_MAX_MS);
+    backoff->delay_ms = clock_min(2 * backoff->delay_ms, DELAY_MAX_MS);
     if (result == FAILURE_LATE && wait.at_ms == until && until < deadline->at_ms)
         return NO_FAILURE;
     return result;

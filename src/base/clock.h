@@ -1,5 +1,5 @@
 /*
- * Times, deadlines, and the pauses between attempts.
+ * Times, deadlines, and the delays between attempts.
  *
  * Every deadline is a time of clock_boot_ms. Functions that may wait receive a struct deadline,
  * which also contains a descriptor that ends the wait early, for example when a signal arrives.
@@ -69,14 +69,14 @@ enum failure deadline_wait(int fd, short events, const struct deadline *deadline
 /*
  * Attempts that are repeated until a deadline:
  *
- *     struct pause pause = PAUSE_START;
+ *     struct backoff backoff = BACKOFF_START;
  *     do {
- *         struct deadline attempt = pause_next_attempt(&pause, 0, deadline);
+ *         struct deadline attempt = backoff_begin_attempt(&backoff, 0, deadline);
  *         done = try(&attempt);
- *     } while (!done && pause_wait(&pause, deadline) == NO_FAILURE);
+ *     } while (!done && backoff_wait(&backoff, deadline) == NO_FAILURE);
  */
-struct pause {
-    int64_t next_ms;    /* length of the next pause */
+struct backoff {
+    int64_t delay_ms;   /* length of the next delay */
     int64_t attempt_ms; /* time limit of an attempt */
     int64_t until_ms;   /* deadline of the last attempt; 0: there was none */
 };
@@ -84,25 +84,25 @@ struct pause {
 /*
  * The first attempt ends within a second, so that -v soon reports a server that does not respond.
  */
-#define PAUSE_START ((struct pause){50, 900, 0})
+#define BACKOFF_START ((struct backoff){50, 900, 0})
 
 /*
  * Returns the deadline of the next attempt, which lasts at least `least_ms`. If the last attempt
  * has timed out, the next one may take twice as long, because the server may only be slow.
  */
-struct deadline pause_next_attempt(struct pause *pause, int64_t least_ms,
-                                   const struct deadline *deadline);
+struct deadline backoff_begin_attempt(struct backoff *backoff, int64_t least_ms,
+                                      const struct deadline *deadline);
 
 /*
- * Waits before the next attempt. Each pause is twice as long as the one before, up to a second.
- * Returns NO_FAILURE if the pause is over, otherwise FAILURE_LATE or FAILURE_INTERRUPTED.
+ * Waits before the next attempt. Each delay is twice as long as the one before, up to a second.
+ * Returns NO_FAILURE if the delay is over, otherwise FAILURE_LATE or FAILURE_INTERRUPTED.
  */
-enum failure pause_wait(struct pause *pause, const struct deadline *deadline);
+enum failure backoff_wait(struct backoff *backoff, const struct deadline *deadline);
 
 /*
  * Returns `ms` plus or minus up to 20%, so that hosts which failed at the same time do not return
  * at the same time.
  */
-int64_t pause_jitter(int64_t ms);
+int64_t clock_jitter(int64_t ms);
 
 #endif

@@ -17,7 +17,7 @@
 
 #define CHECK_MS  1000
 #define DETACH_MS 500 /* the parent process in `setsid -f` can be slower than its child */
-#define PAUSE_MS  10
+#define AGAIN_MS  10
 
 /* Returns the fencing token that the environment contains for this lock, or 0. */
 static int64_t inherited_fence(const struct lock *lock)
@@ -54,7 +54,7 @@ static enum ancestor find_holder(pid_t holder, int64_t until_ms)
 {
     enum ancestor found = ancestors_find_holder(holder);
     while (found == ANCESTOR_WAITS && clock_boot_ms() < until_ms) {
-        poll(NULL, 0, PAUSE_MS);
+        poll(NULL, 0, AGAIN_MS);
         found = ancestors_find_holder(holder);
     }
     return found;

@@ -33,7 +33,7 @@ struct stop {
     void *context;
     bool follows;       /* the searches continue as long as they find a process */
     int empty_searches; /* in a row */
-    int64_t pause_ms;   /* before the next search */
+    int64_t delay_ms;   /* before the next search */
     int64_t search_at_ms;
     int64_t kill_at_ms;
     int64_t survivors_at_ms;

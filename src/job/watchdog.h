@@ -12,7 +12,7 @@
 #include <sys/types.h>
 
 #define WATCHDOG_NAME     "redislock-guard" /* as ps(1) shows it */
-#define WATCHDOG_AGAIN_MS 500               /* the pause after watchdog_start has failed */
+#define WATCHDOG_AGAIN_MS 500               /* the delay after watchdog_start has failed */
 
 struct watchdog_plan {
     int kill_timer; /* -1: none */

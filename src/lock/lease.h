@@ -44,7 +44,7 @@ int64_t lease_valid_until(const struct lease *lease, int64_t confirmed_ms);
  */
 int64_t lease_attempt_limit(int64_t left_ms, int timeouts);
 
-/* The pause after a failed renewal. It is short, so that a holder returns before other runs. */
+/* The delay after a failed renewal. It is short, so that a holder returns before other runs. */
 #define LEASE_RETRY_MS 100
 
 #endif

@@ -83,7 +83,7 @@ int64_t lock_report_until(const struct lock *lock);
  *
  * Tries again until the deadline, but not longer than the lease is valid, or for a success until
  * lock_report_until. During the lease, a success is also repeated after an unknown error. A signal
- * can only end the pauses and the later attempts. If the lock was lost before, lock_is_lost is true
+ * can only end the delays and the later attempts. If the lock was lost before, lock_is_lost is true
  * for the result.
  */
 enum lock_result lock_release(struct lock *lock, const struct lock_run_record *record,

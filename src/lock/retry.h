@@ -16,8 +16,8 @@ struct retry {
     const struct lock_progress *progress;
     struct deadline deadline; /* of all attempts */
     struct deadline attempt;
-    struct pause pause;
-    bool is_holder; /* set this for short pauses: a holder must return before the other runs */
+    struct backoff backoff;
+    bool is_holder; /* set this for short delays: a holder must return before the other runs */
     int64_t unknown_until_ms; /* set this to treat unknown errors as temporary until then */
     char refusal[512];        /* why a login was refused in any attempt; "": none was */
 };
@@ -36,7 +36,7 @@ struct retry retry_begin(struct lock *lock, const struct lock_progress *progress
 struct deadline *retry_attempt(struct retry *retry);
 
 /*
- * After a temporary failure, reports it, pauses, and returns true if there is time for another
+ * After a temporary failure, reports it, waits, and returns true if there is time for another
  * attempt. Otherwise `*result` is final. It becomes LOCK_FAILED after a signal, and if a login was
  * refused, for which --on-error must not apply.
  */

@@ -53,13 +53,13 @@ static int count_addresses(const struct inspector *inspector)
 enum failure inspect_repeat(struct inspector *inspector, size_t node, inspect_attempt *make_attempt,
                             void *context, const struct deadline *deadline)
 {
-    struct pause pause = PAUSE_START;
+    struct backoff backoff = BACKOFF_START;
     inspector->asked = inspect_server(inspector, node);
     int left = count_addresses(inspector);
     enum failure last = NO_FAILURE;
     for (;;) {
         struct deadline attempt =
-            pause_next_attempt(&pause, server_time_limit(inspector->asked, 0), deadline);
+            backoff_begin_attempt(&backoff, server_time_limit(inspector->asked, 0), deadline);
         enum failure failure = make_attempt(inspector->asked, context, &attempt);
         bool was_cut_short = failure == FAILURE_LATE && attempt.at_ms >= deadline->at_ms;
         if (last == NO_FAILURE || !was_cut_short)
@@ -74,7 +74,7 @@ enum failure inspect_repeat(struct inspector *inspector, size_t node, inspect_at
         if (inspector->progress.unavailable != NULL)
             inspector->progress.unavailable(inspector->progress.context,
                                             server_why(inspector->asked));
-        enum failure waited = pause_wait(&pause, deadline);
+        enum failure waited = backoff_wait(&backoff, deadline);
         if (waited != NO_FAILURE)
             return waited == FAILURE_INTERRUPTED ? FAILURE_INTERRUPTED : last;
     }
