@@ -139,7 +139,7 @@ $(generated:.c=.o): %.o: %.c $(flags)
 	$(quiet)$(compile) -c -o $@ $<
 
 $(BUILD)/lua/scripts.h: $(BUILD)/lua/scripts.c ;
-$(BUILD)/lua/scripts.c: src/lua/embed $(wildcard src/lua/*.lua src/lua/lib/*.lua)
+$(BUILD)/lua/scripts.c: src/lua/embed $(wildcard src/lua/*.lua src/lua/lib/*)
 	@echo '  embed src/lua'
 	$(quiet)src/lua/embed src/lua $(@D)
 

@@ -63,12 +63,11 @@ lint-cppcheck: $(BUILD)/lua/scripts.h
 		constParameterCallback truncLongCastAssignment normalCheckLevelMaxBranches) \
 		--error-exitcode=1 -D_GNU_SOURCE -Isrc -I$(BUILD) src
 
-# A script does not use all variables of the files that it includes.
+# PAUSE stores a copy of the lock in lock_text, but does not read it.
 lint-lua: $(BUILD)/lua/scripts.h
 	luac -p $(BUILD)/lua/*.lua
 	luacheck --quiet --no-color tests/lua54
-	luacheck --quiet --no-color --std lua51 --read-globals redis KEYS ARGV \
-		--ignore $$(sed -n -E 's,^local (function )?([A-Za-z_]+).*,2[13]1/\2,p' src/lua/lib/*.lua) -- $(BUILD)/lua/*.lua
+	luacheck --quiet --no-color --std lua51 --read-globals redis KEYS ARGV --ignore 231/lock_text -- $(BUILD)/lua/*.lua
 
 lint-python:
 	$(quiet)flake8 $(filter-out $(exempt),$(python_files))

@@ -145,13 +145,15 @@ static int remove_holders(struct inspection *inspection, int64_t *removed)
     const struct config *config = inspection->config;
     const struct lock_state *state = inspection->state;
     struct removal *removal = inspection->context;
-    _Static_assert(STATE_LIST_MAX + 2 <= SCRIPT_ARGUMENTS_MAX, "all listed holders fit");
+    _Static_assert(UNLOCK_ARG_COUNT + STATE_LIST_MAX <= SCRIPT_ARGUMENTS_MAX,
+                   "all listed holders fit");
     char host[HOLDER_FIELD_MAX + 1];
-    int count = 2;
+    int count = UNLOCK_ARG_COUNT; /* the holders follow the named arguments */
     holder_read_host(host);
     struct script_call call = {
         .script = &SCRIPT_UNLOCK,
-        .arguments = {script_number(clock_wall_ms()), script_word(config->done ? host : "")},
+        .arguments[SCRIPT_ARG_TIME] = script_number(clock_wall_ms()),
+        .arguments[UNLOCK_ARG_DONE_HOST] = script_word(config->done ? host : ""),
     };
     for (size_t i = 0; i < state->holder_count; i++) {
         const struct holder_state *holder = &state->holders[i];

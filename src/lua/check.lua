@@ -5,10 +5,6 @@
 local wanted_value = ARGV[2] -- or ""
 local wanted_fence = tonumber(ARGV[3]) -- used if there is no value
 
--- include base
--- include value
--- include holders
-
 local function is_wanted(text)
   if wanted_value ~= '' then
     return text == wanted_value

@@ -13,18 +13,6 @@ local run = {
   first_age = tonumber(ARGV[8]),
 }
 
--- include base
--- include value
--- include record
--- include current
--- include older
--- include holders
--- include history
--- include once
--- include attempts
--- include crashes
--- include begin
-
 local us = parse_value(run.value)
 
 -- A repeated request finds the value instead of the vote.

@@ -6,13 +6,6 @@ local request_token = ARGV[2] -- random, and the same if the request is repeated
 local duration = tonumber(ARGV[3])
 local administrator = ARGV[4] -- the TAIL of the value
 
--- include base
--- include value
--- include record
--- include holders
--- include queue
--- include pauses
-
 -- A copy of this request that arrives late must not undo a later --pause or --resume.
 local function ignore_if_repeated()
   return has_pause_id(get_field(FIELD.pause_ids), make_pause_id(request_token)) and {'OK', 0}

@@ -3,7 +3,8 @@
 --
 -- KEYS  1 the holders
 -- Reply {"OK"} | {"GONE"}
-local our_value, ttl = ARGV[1], tonumber(ARGV[2])
+local our_value = ARGV[1]
+local ttl = tonumber(ARGV[2])
 
 if not redis.call('ZSCORE', KEYS[1], our_value) then
   return {'GONE'}

@@ -3,10 +3,8 @@
 --
 -- KEYS  see lib/base.lua
 -- Reply {"OK", 1 if both fields are empty now, otherwise 0}
-local seen = {success = ARGV[2], attempts = ARGV[3]} -- as they are stored
-
--- include base
--- include record
+local seen_success = ARGV[2] -- this and the next one as they are stored
+local seen_attempts = ARGV[3]
 
 local function are_stored(success, attempts)
   return get_field(FIELD.done_request_time) == success and get_field(FIELD.attempts) == attempts
@@ -17,7 +15,7 @@ local function accept_if_empty()
 end
 
 local function refuse_if_changed()
-  return not are_stored(seen.success, seen.attempts) and {'OK', 0}
+  return not are_stored(seen_success, seen_attempts) and {'OK', 0}
 end
 
 local function reset()

@@ -4,11 +4,7 @@
 -- Reply {server time, {value of a holder, rest of its lease, ...}, {queue entry, ...}, number of waiters,
 --        number of holders, {field of the record, its value, ...}}
 --       A pause is listed with the holders, but not counted.
-local most = tonumber(ARGV[2]) -- the largest number of holders, and of waiters, in the reply
-
--- include base
--- include value
--- include holders
+local list_max = tonumber(ARGV[2]) -- the largest number of holders, and of waiters, in the reply
 
 -- Returns the list for the reply, and the number of all holders.
 local function list_holders()
@@ -20,7 +16,7 @@ local function list_holders()
   for i = 1, #shared, 2 do
     local is_holder = not is_pause(shared[i])
     total = total + (is_holder and 1 or 0)
-    if total <= most or not is_holder then
+    if total <= list_max or not is_holder then
       table.insert(holders, shared[i])
       table.insert(holders, tonumber(shared[i + 1]) - now())
     end
@@ -35,7 +31,7 @@ local function list_waiters()
     local lease = redis.call('ZSCORE', KEYS[5], parse_entry(entry).token)
     if not lease or tonumber(lease) > now() then
       total = total + 1
-      waiters[total] = total <= most and entry or nil
+      waiters[total] = total <= list_max and entry or nil
     end
   end
   return waiters, total

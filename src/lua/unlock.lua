@@ -3,18 +3,10 @@
 --
 -- KEYS  see lib/base.lua
 -- Reply {"OK", number of removed holders}
+local client_time = ARGV[1]
 local done_host = ARGV[2] -- the host from which the job of --once is marked as done, or ""
 local FIRST_HOLDER = 3 -- this argument and the following ones are the values of the holders
-local request_id = ARGV[1] .. ':' .. #ARGV .. ':' .. #done_host .. ':' -- a repetition has the same time
-
--- include base
--- include value
--- include record
--- include holders
--- include recovery
--- include queue
--- include history
--- include once
+local request_id = client_time .. ':' .. #ARGV .. ':' .. #done_host .. ':' -- a repetition has the same time
 
 -- Its line in the history keeps a removed holder from counting as a crash. Its report replaces the line.
 local function note_removal(holder)

@@ -3,7 +3,4 @@
 -- KEYS  1 to 4 as in lib/base.lua
 -- Reply {"OK", 1 if a holder listens, otherwise 0}
 
--- include base
--- include recovery
-
 return {'OK', wake_holders() and 1 or 0}

@@ -1,9 +1,11 @@
 /*
- * A script is called by its hash. Redis forgets all scripts when it is restarted, so a call by hash
- * can fail with NOSCRIPT. Then nothing has run, and the text is sent.
+ * Sends the call of a script, and checks the form of its reply. A script is called by its hash.
+ * Redis loses all scripts when it is restarted, so this can fail with NOSCRIPT. Then nothing has
+ * run, and the text is sent.
  */
 #include "redis/script.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,12 +46,27 @@ static void add_word(struct words *words, const char *bytes, size_t length)
     words->count++;
 }
 
+static bool is_given(const struct script_argument *argument)
+{
+    return argument->bytes != NULL || argument->length > 0;
+}
+
+/* The compiler cannot find a forgotten argument, because it fills the gap with zeros. */
+static bool has_all_arguments_or_none(const struct script_call *call)
+{
+    for (int i = 1; i < call->script->argument_count; i++)
+        if (is_given(&call->arguments[i]) != is_given(&call->arguments[0]))
+            return false;
+    return true;
+}
+
 /* EVALSHA or EVAL, the script, the number of keys, the keys, the arguments. */
 static struct client_command make_command(struct words *words, const struct script_call *call,
                                           bool by_text)
 {
     const struct script *script = call->script;
     struct text key_count = TEXT_OVER(words->key_count);
+    assert(has_all_arguments_or_none(call));
     text_add_int(&key_count, script->key_count);
     words->count = 0;
     add_word(words, by_text ? "EVAL" : "EVALSHA", by_text ? 4 : 7);
@@ -58,10 +75,8 @@ static struct client_command make_command(struct words *words, const struct scri
     add_word(words, key_count.at, key_count.length);
     for (int i = 0; i < script->key_count; i++)
         add_word(words, call->keys[i].at, call->keys[i].length);
-    for (int i = 0; i < SCRIPT_ARGUMENTS_MAX; i++) {
+    for (int i = 0; i < SCRIPT_ARGUMENTS_MAX && is_given(&call->arguments[i]); i++) {
         const struct script_argument *argument = &call->arguments[i];
-        if (argument->bytes == NULL && argument->length == 0)
-            break;
         add_word(words, argument->bytes != NULL ? argument->bytes : argument->digits,
                  argument->length);
     }

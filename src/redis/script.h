@@ -1,13 +1,14 @@
 /*
- * Calls the Lua scripts of src/lua. A call is one statement:
+ * Calls the Lua scripts of src/lua. The build takes the names of the arguments from each script:
  *
- *     const struct reply *reply;
- *     error = script_run(server, &reply, deadline,
- *                        &(struct script_call){
- *                            .script = &SCRIPT_CHECK,
- *                            .keys = keys,
- *                            .arguments = {script_text(&value), script_number(fence), script_word("again")},
- *                        });
+ *     const struct script_call call = {
+ *         .script = &SCRIPT_CHECK,
+ *         .keys = keys,
+ *         .arguments[SCRIPT_ARG_TIME] = script_number(clock_wall_ms()),
+ *         .arguments[CHECK_ARG_WANTED_VALUE] = script_text(&value),
+ *         .arguments[CHECK_ARG_WANTED_FENCE] = script_number(fence),
+ *     };
+ *     error = script_run(server, &reply, deadline, &call);
  */
 #ifndef REDISLOCK_REDIS_SCRIPT_H
 #define REDISLOCK_REDIS_SCRIPT_H
@@ -21,6 +22,7 @@
 #include "redis/server.h"
 
 #define SCRIPT_ARGUMENTS_MAX 102 /* UNLOCK: the time, a host and the values of 100 holders */
+#define SCRIPT_ARG_TIME      0   /* the client's time, for all scripts except RENEW and WAKE */
 
 /* Create it with one of the three functions below. */
 struct script_argument {
@@ -36,6 +38,8 @@ struct script_argument script_number(int64_t number);
 struct script_call {
     const struct script *script;
     const struct text *keys; /* the script gets the first script->key_count of them */
+
+    /* Give all of them, or none. redislock aborts if one was forgotten. */
     struct script_argument arguments[SCRIPT_ARGUMENTS_MAX];
 
     /*

@@ -16,7 +16,8 @@ from stored import TTL, US, lock
 from table import row
 row("renews", given=lock(US), send=renew(US), reply=OK, then=lock(US, TTL))
 PY
-    printf '%s\n' '-- include extend' "return {'OK'}" >src/lua/renew.lua
+    echo extend >src/lua/lib/order
+    echo "return {'OK'}" >src/lua/renew.lua
 }
 
 @test "a condition that no row tests is printed, and the share comes last" {

@@ -14,6 +14,11 @@ script() { # NAME LINES...
     printf '%s\n' "$@" >"$IN/$name.lua"
 }
 
+library() { # NAME LINES...
+    echo "$1" >>"$IN/lib/order"
+    script "lib/$1" "${@:2}"
+}
+
 embedded_is() { # NAME LINES...: without a newline at the end
     local name=$1
     shift
@@ -37,26 +42,43 @@ refuses() { # MESSAGE
     embedded_is one "return '--' .. \"a -- 'b\" .. '\\'--'"
 }
 
-@test "an include line is replaced by the file in lib, which does not become a script of its own" {
-    printf '%s\n' '-- shared' 'local function two()' '  return 2' 'end' >"$IN/lib/two.lua"
-    script one '-- include two' 'return two()'
+@test "the library comes before the script, in its order, and does not become a script of its own" {
+    library two '-- shared' 'local TWO = 2'
+    library four 'local function four()' '  return 2 * TWO' 'end'
+    script one 'return four()'
     "$EMBED" "$IN" "$OUT"
-    embedded_is one 'local function two()' 'return 2' 'end' 'return two()'
-    run grep -c '^extern' "$OUT/scripts.h"
-    [ "$output" = 1 ]
+    embedded_is one 'local TWO = 2' 'local function four()' 'return 2 * TWO' 'end' 'return four()'
+    [ "$(grep -c '^extern' "$OUT/scripts.h")" = 1 ]
 }
 
-@test "a function is left out unless the script calls it, directly or through another one" {
-    script one 'local function inner()' 'end' 'local function idle()' '  if a then' '  end' 'end' \
-        'local function unused(a, b)' '  idle()' 'end' 'local function outer()' '  inner()' 'end' 'outer() -- unused'
+@test "a function or variable of the library is left out unless the script uses it, directly or through another one" {
+    library numbers 'local ONE = 1'
+    library all 'local TABLE = {' '  1,' '}' 'local function inner()' 'end' 'local function idle()' '  if TABLE then' \
+        '  end' 'end' 'local function unused(a, b)' '  idle()' 'end' 'local function outer()' '  inner()' 'end'
+    script one "outer('idle', a.idle, a..ONE) -- unused"
+    script two 'local outer = 1' 'return outer'
     "$EMBED" "$IN" "$OUT"
-    embedded_is one 'local function inner()' 'end' 'local function outer()' 'inner()' 'end' 'outer()'
+    embedded_is one 'local ONE = 1' 'local function inner()' 'end' 'local function outer()' 'inner()' 'end' \
+        "outer('idle', a.idle, a..ONE)"
+    embedded_is two 'local outer = 1' 'return outer'
 }
 
-@test "each function in src/lua is used by a script" {
+@test "each function and variable in src/lua is used by a script" {
     "$EMBED" "${EMBED%/*}" "$OUT"
-    diff <(grep -rho '^local function [a-z_]*' "${EMBED%/*}" | sort -u) \
-        <(grep -ho '^local function [a-z_]*' "$OUT"/*.lua | sort -u)
+    run grep -rhoE '^local (function )?\w+' --include='*.lua' "${EMBED%/*}"
+    diff /dev/null <(comm -23 <(sort -u <<<"$output") <(grep -hoE '^local (function )?\w+' "$OUT"/*.lua | sort -u))
+}
+
+@test "C gets the names of the arguments, and the constants of the library" {
+    library sizes 'local ONE = 17 -- bytes' 'local ALL = 8 * ONE'
+    script re-new 'local run = {' '  ttl = tonumber(ARGV[3]), -- not ARGV[4]' '}' "local is_late = ARGV[2] == 'late'"
+    script none 'return 1'
+    "$EMBED" "$IN" "$OUT"
+    "${CC:-cc}" -std=c11 -fsyntax-only -include "$OUT/scripts.h" -x c - <<'C'
+_Static_assert(RE_NEW_ARG_IS_LATE == 1 && RE_NEW_ARG_TTL == 2 && RE_NEW_ARG_COUNT == 3, "arguments");
+_Static_assert(NONE_ARG_COUNT == 0, "no arguments");
+_Static_assert(LUA_ONE == 17 && 136 / LUA_ALL == 1, "constants");
+C
 }
 
 @test "the C code contains the same bytes, with the correct length and SHA1" {
@@ -91,14 +113,21 @@ C
     refuses "must end on the same line"
 }
 
-@test "includes that cannot be resolved are refused" {
-    script one '-- include nowhere' 'return 1'
-    refuses "cannot read"
-    script one '-- include ../one' 'return 1'
-    refuses "invalid name"
-    printf '%s\n' '-- include two' 'return 1' >"$IN/lib/two.lua"
-    script one '-- include two' 'return 1'
-    refuses "must not include other files"
+@test "lib/order must list exactly the files of the library" {
+    script one 'return 1'
+    script lib/two 'local TWO = 2'
+    refuses "two.lua is not listed in lib/order"
+    printf '%s\n' two three >"$IN/lib/order"
+    refuses "lib/three.lua does not exist"
+}
+
+@test "an argument without a name, or with two names, is refused" {
+    script one 'local a = ARGV[2]' 'local c = ARGV[4]'
+    refuses "ARGV[3] needs a line"
+    script one 'local a = ARGV[2]' 'return ARGV[3]'
+    refuses "ARGV[3] needs a line"
+    script one 'local a = ARGV[2]' 'local b = ARGV[2]'
+    refuses "ARGV[2] has more than one name"
 }
 
 @test "an empty script, an invalid name and an empty directory are refused" {

@@ -15,7 +15,8 @@ struct script_call lock_state_call(const struct keys *keys)
     return (struct script_call){
         .script = &SCRIPT_STATUS,
         .keys = keys->all,
-        .arguments = {script_number(clock_wall_ms()), script_number(STATE_LIST_MAX)},
+        .arguments[SCRIPT_ARG_TIME] = script_number(clock_wall_ms()),
+        .arguments[STATUS_ARG_LIST_MAX] = script_number(STATE_LIST_MAX),
     };
 }
 
