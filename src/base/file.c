@@ -226,26 +226,26 @@ size_t file_read_string(const char *path, char *buffer, size_t size)
     return length;
 }
 
-static ssize_t fail(const char **why, const char *text, int error)
+static ssize_t fail_read(const char **why, const char *text, int error)
 {
     *why = text;
     errno = error;
     return -1;
 }
 
-static ssize_t read_all(int fd, char *buffer, size_t size, const char **why)
+static ssize_t read_until_end(int fd, char *buffer, size_t size, const char **why)
 {
     bool on_terminal = isatty(STDERR_FILENO) == 1;
     struct deadline deadline = {clock_boot_ms() + (on_terminal ? WAIT_TERMINAL_MS : WAIT_MS), -1};
     size_t length = 0;
     while (length < size) {
         if (deadline_wait(fd, POLLIN, &deadline) != NO_FAILURE)
-            return fail(why, "no data arrived in time", ETIMEDOUT);
+            return fail_read(why, "no data arrived in time", ETIMEDOUT);
         ssize_t got = read(fd, buffer + length, size - length);
         if (got == 0)
             break;
         if (got < 0 && errno != EINTR && errno != EAGAIN)
-            return fail(why, strerror(errno), errno);
+            return fail_read(why, strerror(errno), errno);
         if (got > 0)
             length += (size_t)got;
     }
@@ -286,29 +286,29 @@ static int open_file(const char *path, bool only_trusted, const char **why)
     if (geteuid() == 0)
         check_file_of_root(path, &check);
     if (check.trust == FILE_LINK_OF_OTHERS)
-        return (int)fail(why, "the path leads through a symbolic link of another user", EPERM);
+        return (int)fail_read(why, "the path leads through a symbolic link of another user", EPERM);
     if (check.trust != FILE_TRUSTED && only_trusted)
-        return (int)fail(why, "other users can change it", EPERM);
+        return (int)fail_read(why, "other users can change it", EPERM);
     /* Without O_NONBLOCK, open(2) would wait for the writer of a FIFO. */
     int fd = check.trust == FILE_TRUSTED ? open(path, flags) : open_changeable(path, flags);
     if (fd < 0 && errno == ELOOP)
-        return (int)fail(why, "other users can change its path, which contains a symbolic link",
-                         errno);
+        return (int)fail_read(
+            why, "other users can change its path, which contains a symbolic link", errno);
     if (fd < 0 && (errno == ENOSYS || errno == EPERM)) /* Linux before 5.6, or a sandbox */
-        return (int)fail(why, "other users can change its path, and openat2(2) is not available",
-                         errno);
+        return (int)fail_read(
+            why, "other users can change its path, and openat2(2) is not available", errno);
     if (fd < 0)
-        return (int)fail(why, strerror(errno), errno);
+        return (int)fail_read(why, strerror(errno), errno);
     if (is_checked_file(fd, &check))
         return fd;
     close(fd);
-    return (int)fail(why, "it was replaced while it was opened", EPERM);
+    return (int)fail_read(why, "it was replaced while it was opened", EPERM);
 }
 
 ssize_t file_read(const char *path, bool only_trusted, char *buffer, size_t size, const char **why)
 {
     int fd = open_file(path, only_trusted, why);
-    ssize_t length = fd >= 0 ? read_all(fd, buffer, size, why) : -1;
+    ssize_t length = fd >= 0 ? read_until_end(fd, buffer, size, why) : -1;
     descriptor_close(fd);
     return length;
 }
@@ -328,12 +328,12 @@ static ssize_t take_password(const char *bytes, size_t length, struct secret *pa
     size_t mark = text_byte_order_mark(bytes, length);
     size_t line = first_line(bytes + mark, length - mark);
     if (text_is_utf16(bytes, length))
-        return fail(why, TEXT_IS_UTF16, EINVAL);
+        return fail_read(why, TEXT_IS_UTF16, EINVAL);
     if (line == 0)
-        return fail(why, "its first line is empty", EINVAL);
+        return fail_read(why, "its first line is empty", EINVAL);
     if (line > PASSWORD_FILE_MAX)
-        return fail(why, "its first line is longer than 64 KiB", EFBIG);
-    return secret_set(password, bytes + mark, line) ? 0 : fail(why, "out of memory", ENOMEM);
+        return fail_read(why, "its first line is longer than 64 KiB", EFBIG);
+    return secret_set(password, bytes + mark, line) ? 0 : fail_read(why, "out of memory", ENOMEM);
 }
 
 bool file_read_password(const char *path, struct secret *password, const char **why)

@@ -10,7 +10,7 @@
 
 #define BLANKS " \t"
 
-static bool fail(struct text *why, const char *message)
+static bool reject_line(struct text *why, const char *message)
 {
     text_add(why, message);
     return false;
@@ -24,13 +24,13 @@ bool config_file_open(struct config_file *file, const char *path, char text[CONF
         return false;
     ssize_t length = file_read(path, true, text, CONFIG_FILE_MAX + 1, &unreadable);
     if (length < 0)
-        return fail(why, unreadable);
+        return reject_line(why, unreadable);
     if (length > CONFIG_FILE_MAX)
-        return fail(why, "it is larger than 64 KiB");
+        return reject_line(why, "it is larger than 64 KiB");
     text[length] = '\0';
     if (strlen(text) < (size_t)length)
-        return fail(why,
-                    text_is_utf16(text, (size_t)length) ? TEXT_IS_UTF16 : "it contains a NUL byte");
+        return reject_line(why, text_is_utf16(text, (size_t)length) ? TEXT_IS_UTF16
+                                                                    : "it contains a NUL byte");
     *file = (struct config_file){.rest = text, .from = {.source = SOURCE_FILE, .name = path}};
     return true;
 }
@@ -103,7 +103,7 @@ static bool read_line(char *line, struct setting *setting, struct text *why)
         line += 6;
     char *equals = line + strcspn(line, "=:"); /* in "URL: redis://:a=b@h", the name ends early */
     if (*equals != '=')
-        return fail(why, "the line does not have the form REDISLOCK_<OPTION>=value");
+        return reject_line(why, "the line does not have the form REDISLOCK_<OPTION>=value");
     *equals = '\0';
     const char *name = trim(line);
     if (option_add_misuse(why, name, NOT_FROM_FILE))

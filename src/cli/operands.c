@@ -9,7 +9,7 @@
 
 #define TRY_HELP "; try 'redislock -h'"
 
-static bool fail(struct text *why, const char *message)
+static bool reject_operands(struct text *why, const char *message)
 {
     text_add(why, message);
     return false;
@@ -18,9 +18,9 @@ static bool fail(struct text *why, const char *message)
 static bool read_name(struct config *config, const char *name, struct text *why)
 {
     if (name[0] == '\0')
-        return fail(why, "the name of the lock is empty");
+        return reject_operands(why, "the name of the lock is empty");
     if (strlen(name) > CONFIG_NAME_MAX)
-        return fail(why, "the name of the lock is longer than 512 bytes");
+        return reject_operands(why, "the name of the lock is longer than 512 bytes");
     config->name = name;
     return true;
 }
@@ -55,7 +55,7 @@ static bool read_option_after_name(struct config *config, char **words, struct t
     } else if (strcmp(word, "-c") == 0 || strcmp(word, "--command") == 0) {
         line = *++words;
         if (line == NULL)
-            return fail(why, "--command needs a value (LINE)");
+            return reject_operands(why, "--command needs a value (LINE)");
     } else {
         /* the value of the option may be a password */
         size_t length = word[1] == '-' ? strcspn(word, "=") : 2;
@@ -68,7 +68,7 @@ static bool read_option_after_name(struct config *config, char **words, struct t
         return false;
     }
     if (words[1] != NULL)
-        return fail(why, "--command accepts only one LINE; put it in quotes");
+        return reject_operands(why, "--command accepts only one LINE; put it in quotes");
     return set_shell_command(config, line);
 }
 
@@ -77,17 +77,18 @@ static bool read_command(struct config *config, char **words, char *shell_line, 
 {
     static const char both[] = "--command and a COMMAND cannot be used together";
     if (words[0] == NULL)
-        return fail(why, shell_line != NULL ? "NAME is missing" TRY_HELP
-                                            : "NAME and COMMAND are missing" TRY_HELP);
+        return reject_operands(why, shell_line != NULL ? "NAME is missing" TRY_HELP
+                                                       : "NAME and COMMAND are missing" TRY_HELP);
     if (!read_name(config, *words++, why))
         return false;
     if (words[0] != NULL && strcmp(words[0], "--") == 0)
         words++;
     else if (words[0] != NULL && words[0][0] == '-')
         return read_option_after_name(config, words, why) &&
-               (shell_line == NULL || fail(why, both));
+               (shell_line == NULL || reject_operands(why, both));
     if (shell_line != NULL)
-        return words[0] == NULL ? set_shell_command(config, shell_line) : fail(why, both);
+        return words[0] == NULL ? set_shell_command(config, shell_line)
+                                : reject_operands(why, both);
     if (words[0] == NULL) {
         text_addf(why, "COMMAND is missing after the lock's name '%.*s'" TRY_HELP,
                   text_cut_length(config->name, strlen(config->name), 60), config->name);
@@ -133,8 +134,9 @@ static bool read_other(struct config *config, char **words, struct text *why)
                        config->mode == MODE_PAUSE || config->mode == MODE_RESUME ||
                        config->mode == MODE_RESET;
     if (count < limits[config->mode].least)
-        return fail(why, of_existing ? "NAME is missing; 'redislock --list' shows all names"
-                                     : "NAME is missing" TRY_HELP);
+        return reject_operands(why, of_existing
+                                        ? "NAME is missing; 'redislock --list' shows all names"
+                                        : "NAME is missing" TRY_HELP);
     if (count > limits[config->mode].most) {
         text_addf(why, "--%s %s", mode_name(config->mode), limits[config->mode].too_many);
         return false;
@@ -155,7 +157,7 @@ static bool read_other(struct config *config, char **words, struct text *why)
     default:
         if (count == 1 && limits[config->mode].most == 2 &&
             strncmp(words[0], "redislock1:", 11) == 0) /* messages must not contain the token */
-            return fail(why, "NAME is missing before the TOKEN");
+            return reject_operands(why, "NAME is missing before the TOKEN");
         config->token = count == 2 ? words[1] : NULL;
         return count == 0 || read_name(config, words[0], why);
     }
@@ -172,5 +174,5 @@ bool operands_read(struct config *config, char **words, char *shell_line, struct
     if (*words == NULL || !option_has_wrong_dash(*words))
         return false;
     *why = text_over(why->at, why->capacity); /* the other error is only a consequence */
-    return fail(why, "an option begins with " TEXT_DASH "; type - or -- instead");
+    return reject_operands(why, "an option begins with " TEXT_DASH "; type - or -- instead");
 }

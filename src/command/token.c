@@ -86,8 +86,8 @@ static struct lock *open_with_token(const struct config *config)
  * Reports the result, closes the lock and returns the exit status. `done` is the message for
  * LOCK_OK.
  */
-static int finish(const struct config *config, struct lock *lock, enum lock_result result,
-                  const char *done)
+static int finish_request(const struct config *config, struct lock *lock, enum lock_result result,
+                          const char *done)
 {
     int status = STATUS_LOST;
     char storage[512];
@@ -115,7 +115,7 @@ int command_extend(const struct config *config)
         return STATUS_USAGE;
     struct deadline deadline = {clock_boot_ms() + config->connect_timeout_ms, -1};
     enum lock_result result = lock_extend(lock, &deadline);
-    return finish(config, lock, result, "extended");
+    return finish_request(config, lock, result, "extended");
 }
 
 int command_release(const struct config *config)
@@ -132,7 +132,7 @@ int command_release(const struct config *config)
         deadline.at_ms = clock_boot_ms() + config->connect_timeout_ms;
     enum lock_result result = lock_release(lock, &record, &progress, &deadline);
     waiting_end(&waiting);
-    return finish(config, lock, result, "released");
+    return finish_request(config, lock, result, "released");
 }
 
 /* `fence`: the fencing token of a run; 0: the lock was opened with a token. */
@@ -140,7 +140,7 @@ static int check(const struct config *config, struct lock *lock, int64_t fence)
 {
     struct deadline deadline = {clock_boot_ms() + config->connect_timeout_ms, -1};
     enum lock_result result = lock_check(lock, fence, &deadline);
-    return finish(config, lock, result, "still held");
+    return finish_request(config, lock, result, "still held");
 }
 
 /*

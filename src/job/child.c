@@ -91,7 +91,7 @@ static char *find_file(char *command, char storage[PATH_MAX])
     return found ? storage : NULL;
 }
 
-static bool is_program(const char *head)
+static bool is_elf(const char *head)
 {
     return strncmp(head, "\177ELF", 4) == 0;
 }
@@ -144,7 +144,7 @@ static void explain_missing(struct text *why, const char *command, const char *h
         text_add(why, head[strcspn(head, "\r\n")] == '\r'
                           ? " does not exist, because the line ends with a carriage return"
                           : " does not exist");
-    else if (is_program(head))
+    else if (is_elf(head))
         text_add(why, "its program loader does not exist; it was built for another system");
     else if (typographic != NULL)
         text_addf(why, "%s; the name contains %s", strerror(ENOENT), typographic);
@@ -197,7 +197,7 @@ enum exit_status child_start(const struct child_request *request, pid_t *pid, st
     int error = path != NULL ? start(request, path, request->argv, pid) : ENOENT;
     if (path != NULL && error > 0)
         (void)file_read_string(path, head, sizeof(head));
-    if (error == ENOEXEC && !is_program(head))
+    if (error == ENOEXEC && !is_elf(head))
         error = start_with_shell(request, path, pid);
     if (error == 0)
         return STATUS_OK;

@@ -24,7 +24,7 @@ struct span {
     size_t length;
 };
 
-static bool is_plain(unsigned char byte)
+static bool is_plain_in_field(unsigned char byte)
 {
     return byte > 0x20 && byte < 0x7f && byte != ':' && byte != '%';
 }
@@ -53,16 +53,16 @@ static bool read_number(struct span field, int64_t *number)
     return *number >= 0;
 }
 
-static bool read_word(struct span field, char word[HOLDER_FIELD_MAX + 1])
+static bool decode_field(struct span field, char word[HOLDER_FIELD_MAX + 1])
 {
     struct text text = text_over(word, HOLDER_FIELD_MAX + 1);
-    return text_add_decoded(&text, field.at, field.length, is_plain) && !text.cut &&
+    return text_add_decoded(&text, field.at, field.length, is_plain_in_field) && !text.cut &&
            strlen(word) == text.length;
 }
 
 bool holder_read_word(const char *at, size_t length, char word[HOLDER_FIELD_MAX + 1])
 {
-    if (!read_word((struct span){at, length}, word))
+    if (!decode_field((struct span){at, length}, word))
         return false;
     /* the scripts of all versions cut the encoded program, and compare the results */
     if (length > WORD_MAX - strlen("%XX"))
@@ -74,7 +74,7 @@ static bool read_token(struct span field, struct holder *holder)
 {
     char token[HOLDER_FIELD_MAX + 1];
     size_t length = holder->kind == HOLDER_RESIDUE ? 0 : TOKEN_LENGTH;
-    if (!read_word(field, token) || strlen(token) != length)
+    if (!decode_field(field, token) || strlen(token) != length)
         return false;
     memcpy(holder->token, token, length + 1);
     return true;
@@ -114,9 +114,10 @@ void holder_parse(const char *value, size_t length, struct holder *holder)
     if (!read_kind(fields[KIND], holder) || !read_token(fields[TOKEN], holder) ||
         !read_number(fields[FENCE], &holder->fence) ||
         !read_number(fields[START], &holder->start_ms) ||
-        !read_number(fields[TTL], &holder->ttl_ms) || !read_word(fields[HOST], holder->host) ||
-        !read_word(fields[BOOT], holder->boot) || !read_number(fields[PID], &holder->pid) ||
-        !read_word(fields[USER], holder->user) || !read_word(fields[COMMAND], holder->command))
+        !read_number(fields[TTL], &holder->ttl_ms) || !decode_field(fields[HOST], holder->host) ||
+        !decode_field(fields[BOOT], holder->boot) || !read_number(fields[PID], &holder->pid) ||
+        !decode_field(fields[USER], holder->user) ||
+        !decode_field(fields[COMMAND], holder->command))
         memset(holder, 0, sizeof(*holder));
     else if (holder->kind == HOLDER_RESIDUE && holder->fence == 0)
         holder->kind = HOLDER_PAUSE;
@@ -191,7 +192,7 @@ static void add_tail(struct text *text, const struct holder *holder)
         else
             text_add_encoded(text, words[i],
                              (size_t)text_cut_length(words[i], strlen(words[i]), WORD_MAX),
-                             is_plain);
+                             is_plain_in_field);
     }
 }
 

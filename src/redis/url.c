@@ -42,7 +42,7 @@ static const struct {
 
 #define SCHEME_COUNT (sizeof(schemes) / sizeof(schemes[0]))
 
-static bool fail(const char **why, const char *text)
+static bool reject_url(const char **why, const char *text)
 {
     *why = text;
     return false;
@@ -53,10 +53,10 @@ static bool decode(struct part part, char *out, size_t size, const char *too_lon
 {
     struct text text = text_over(out, size);
     if (!text_add_decoded(&text, part.at, part.length, NULL))
-        return fail(why, "has a % that is not followed by two hexadecimal digits");
+        return reject_url(why, "has a % that is not followed by two hexadecimal digits");
     if (strlen(out) < text.length)
-        return fail(why, "contains a NUL byte");
-    return !text.cut || fail(why, too_long);
+        return reject_url(why, "contains a NUL byte");
+    return !text.cut || reject_url(why, too_long);
 }
 
 /*
@@ -100,9 +100,9 @@ static void take_login(struct part *authority, struct part *user, struct part *p
 static bool read_password(struct part part, struct secret *password, const char **why)
 {
     if (part.length > URL_PASSWORD_MAX)
-        return fail(why, long_password);
+        return reject_url(why, long_password);
     if (!secret_set(password, part.at, part.length))
-        return fail(why, no_memory);
+        return reject_url(why, no_memory);
     bool good = decode(part, password->bytes, part.length + 1, long_password, why);
     size_t decoded = good ? strlen(password->bytes) : 0;
 
@@ -128,9 +128,9 @@ static bool read_port(struct part part, struct url *url, const char **why)
 {
     int32_t port = read_decimal(part, 65535);
     if (port == 0)
-        return fail(why, "has port 0; ports are 1 to 65535");
+        return reject_url(why, "has port 0; ports are 1 to 65535");
     if (port < 0)
-        return fail(why, "has a port that is not a number from 1 to 65535");
+        return reject_url(why, "has a port that is not a number from 1 to 65535");
     url->port = (uint16_t)port;
     return true;
 }
@@ -139,7 +139,7 @@ static bool read_db(struct part part, struct url *url, const char **why)
 {
     int32_t db = read_decimal(part, URL_DB_MAX);
     if (db < 0)
-        return fail(why, "has a database that is not a number from 0 to 1000000");
+        return reject_url(why, "has a database that is not a number from 0 to 1000000");
     url->db = db;
     return true;
 }
@@ -155,13 +155,13 @@ static bool read_ipv6(struct part literal, struct url *url, const char **why)
     bool has_zone = split_at(&zone, '%', &address);
     struct in6_addr binary;
     if (literal.length == 0)
-        return fail(why, no_host);
+        return reject_url(why, no_host);
     if (address.length >= INET6_ADDRSTRLEN)
-        return fail(why, bad_ipv6);
+        return reject_url(why, bad_ipv6);
     memcpy(url->host, address.at, address.length);
     url->host[address.length] = '\0';
     if (inet_pton(AF_INET6, url->host, &binary) != 1)
-        return fail(why, bad_ipv6);
+        return reject_url(why, bad_ipv6);
     if (!has_zone)
         return true;
 
@@ -172,7 +172,7 @@ static bool read_ipv6(struct part literal, struct url *url, const char **why)
     if (zone.length > 2 && strncmp(zone.at, "25", 2) == 0)
         return decode((struct part){zone.at + 2, zone.length - 2}, out, space, bad_ipv6, why);
     if (zone.length == 0 || zone.length >= space)
-        return fail(why, bad_ipv6);
+        return reject_url(why, bad_ipv6);
     memcpy(out, zone.at, zone.length);
     out[zone.length] = '\0';
     return true;
@@ -183,12 +183,13 @@ static bool read_host(struct part host, struct url *url, const char **why)
     if (!decode(host, url->host, sizeof(url->host), "has a host of more than 255 bytes", why))
         return false;
     if (host.length == 0)
-        return fail(why, no_host);
+        return reject_url(why, no_host);
     if (memchr(host.at, ',', host.length) != NULL)
-        return fail(why, "has several hosts; write a URL for each server, and blanks between them");
+        return reject_url(
+            why, "has several hosts; write a URL for each server, and blanks between them");
     for (const char *c = url->host; *c != '\0'; c++) {
         if ((unsigned char)*c <= ' ' || strchr("/@:%[],\x7f", *c) != NULL)
-            return fail(why, "has a host with an invalid character");
+            return reject_url(why, "has a host with an invalid character");
     }
     return true;
 }
@@ -199,13 +200,13 @@ static bool read_bracketed(struct part rest, struct url *url, const char **why)
     rest.at++;
     rest.length--;
     if (!split_at(&rest, ']', &literal))
-        return fail(why, "has a [ without a ]");
+        return reject_url(why, "has a [ without a ]");
     if (!read_ipv6(literal, url, why))
         return false;
     if (rest.length == 0)
         return true;
     if (rest.at[0] != ':')
-        return fail(why, "has something other than :PORT after the ]");
+        return reject_url(why, "has something other than :PORT after the ]");
     return read_port((struct part){rest.at + 1, rest.length - 1}, url, why);
 }
 
@@ -217,7 +218,7 @@ static bool read_host_and_port(struct part rest, struct url *url, const char **w
     if (!split_at(&rest, ':', &host))
         return read_host(rest, url, why);
     if (memchr(rest.at, ':', rest.length) != NULL)
-        return fail(why, "has an IPv6 address without brackets; write it like [::1]:6379");
+        return reject_url(why, "has an IPv6 address without brackets; write it like [::1]:6379");
     return read_host(host, url, why) && read_port(rest, url, why);
 }
 
@@ -227,12 +228,12 @@ static bool read_places(struct part rest, struct url *url, uint16_t port, const 
     bool more = true;
     url->places = calloc(URL_PLACES_MAX, sizeof *url->places);
     if (url->places == NULL)
-        return fail(why, no_memory);
+        return reject_url(why, no_memory);
     while (more) {
         struct part place;
         struct url one = {.port = port};
         if (url->place_count == URL_PLACES_MAX)
-            return fail(why, "has more than 9 hosts");
+            return reject_url(why, "has more than 9 hosts");
         more = split_at(&rest, ',', &place);
         if (!read_host_and_port(more ? place : rest, &one, why))
             return false;
@@ -271,7 +272,7 @@ static bool parse_places(struct part hosts, const char *tail, struct url *url, c
     if (tail[0] == '/' && !read_tail(tail, url, why))
         return false;
     return url->scheme != URL_SENTINEL || url->master[0] != '\0' ||
-           fail(why, "has no name of a primary, as in redis+sentinel://h1,h2,h3/mymaster");
+           reject_url(why, "has no name of a primary, as in redis+sentinel://h1,h2,h3/mymaster");
 }
 
 /* Reads HOST[:PORT] and /DATABASE */
@@ -294,13 +295,13 @@ static bool parse_network(const char *text, struct url *url, const char **why)
     bool good;
     take_login(&authority, &user, &password);
     if (tail[strcspn(tail, "?#")] != '\0')
-        good = fail(why, "has a ? or #; write database N as /N");
+        good = reject_url(why, "has a ? or #; write database N as /N");
     else if (url->scheme == URL_TCP)
         good = parse_tcp(authority, tail, url, why);
     else
         good = parse_places(authority, tail, url, why);
     if (!good && strchr(tail, '@') != NULL)
-        return fail(why, "has a password with /, ? or #; write %2F, %3F or %23 instead");
+        return reject_url(why, "has a password with /, ? or #; write %2F, %3F or %23 instead");
     return good && read_credentials(user, password, url, why);
 }
 
@@ -311,14 +312,14 @@ static bool parse_unix(const char *text, struct url *url, const char **why)
     const char *query = text + path.length;
     url->scheme = URL_UNIX;
     if (path.length < 2 || path.at[0] != '/')
-        return fail(why, "needs an absolute path, as in unix:///run/redis.sock");
+        return reject_url(why, "needs an absolute path, as in unix:///run/redis.sock");
     if (!decode(path, url->path, sizeof(url->path), "has a socket path of more than 107 bytes",
                 why))
         return false;
     if (query[0] == '\0')
         return true;
     if (strncmp(query, "?db=", 4) != 0)
-        return fail(why, "has something other than ?db=N after the path");
+        return reject_url(why, "has something other than ?db=N after the path");
     return read_db((struct part){query + 4, strlen(query + 4)}, url, why);
 }
 
@@ -327,8 +328,8 @@ static bool parse_any(const char *text, struct url *url, const char **why)
     const char *rest = text_after(text, "unix://");
     for (const char *c = text; *c != '\0'; c++) {
         if ((unsigned char)*c <= ' ' || *c == '\x7f')
-            return fail(why,
-                        "contains a blank or a control character; write it as %XX, such as %20");
+            return reject_url(
+                why, "contains a blank or a control character; write it as %XX, such as %20");
     }
     if (rest != NULL)
         return parse_unix(rest, url, why);
@@ -342,7 +343,7 @@ static bool parse_any(const char *text, struct url *url, const char **why)
     }
     if (text[strcspn(text, "/@?#")] == '\0') /* HOST[:PORT] */
         return parse_tcp((struct part){text, strlen(text)}, "", url, why);
-    return fail(why, "does not begin with redis://, rediss:// or unix://");
+    return reject_url(why, "does not begin with redis://, rediss:// or unix://");
 }
 
 bool url_parse(const char *text, struct url *url, const char **why)
@@ -386,7 +387,7 @@ static bool read_shared_parameters(const char *text, struct url *url, const char
         if (part_is(name, "db") && !read_db(value, url, why))
             return false;
         if (!url->tls && turns_on_tls(name, value))
-            return fail(why, "has a parameter that asks for TLS; use rediss:// instead");
+            return reject_url(why, "has a parameter that asks for TLS; use rediss:// instead");
     }
     return true;
 }
