@@ -1,5 +1,6 @@
 /*
- * The caller's descriptors are shared with other processes, so their flags are never changed.
+ * Manages descriptors, and writes to them without blocking. The caller's descriptors are shared
+ * with other processes, so their flags are never changed.
  */
 #include "base/descriptor.h"
 

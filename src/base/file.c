@@ -1,6 +1,7 @@
 /*
- * Root does not trust a file that other users can change, because it would let them choose the
- * server, or send any file to it as a password.
+ * Reads small files, and checks which users can change them. Root does not trust a file that other
+ * users can change, because it would let them choose the server, or send any file to it as a
+ * password.
  */
 #include "base/file.h"
 

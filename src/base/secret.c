@@ -1,6 +1,7 @@
 /*
- * All copies of passwords are in one list, so that secret_hide finds them. Memory is overwritten
- * with libsodium, because a compiler may remove a memset before free.
+ * Stores passwords and makes random numbers. All copies of passwords are in one list, so that
+ * secret_hide finds them. Memory is overwritten with libsodium, because a compiler may remove a
+ * memset before free.
  */
 #include "base/secret.h"
 

@@ -1,6 +1,6 @@
 /*
- * text_add_visible and text_add_json add a character or its escape sequence completely or not at
- * all.
+ * Builds, escapes and parses strings. text_add_visible and text_add_json add a character or its
+ * escape sequence completely or not at all.
  */
 #include "base/text.h"
 

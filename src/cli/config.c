@@ -1,7 +1,7 @@
 /*
- * The sources are read from the highest to the lowest. A source sets only options that no higher
- * source has set, so an invalid value that is overridden does no harm. Error messages never contain
- * a value that may be a password.
+ * Combines the sources of settings into struct config. The sources are read from the highest to the
+ * lowest. A source sets only options that no higher source has set, so an invalid value that is
+ * overridden does no harm. Error messages never contain a value that may be a password.
  */
 #include "cli/config.h"
 

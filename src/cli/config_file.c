@@ -1,5 +1,6 @@
 /*
- * The file looks like a shell script that sets variables, but nothing is expanded.
+ * Parses the configuration file. It looks like a shell script that sets variables, but nothing is
+ * expanded.
  */
 #include "cli/config_file.h"
 

@@ -1,6 +1,6 @@
 /*
- * Of the words after NAME, only the first one can be an option of redislock. The rest belongs to
- * the command.
+ * Reads the words after the options, such as NAME and COMMAND. Of the words after NAME, only the
+ * first one can be an option of redislock. The rest belongs to the command.
  */
 #include "cli/operands.h"
 

@@ -1,6 +1,7 @@
 /*
- * The parser is not getopt_long(3), because the options come from the table, and an error message
- * must not contain the value of an option, which may be a password.
+ * Declares the options in a table, and parses the command line. The parser is not getopt_long(3),
+ * because the options come from the table, and an error message must not contain the value of an
+ * option, which may be a password.
  */
 #include "cli/options.h"
 

@@ -1,5 +1,6 @@
 /*
- * Each kind of option has a function that stores its values.
+ * Checks the value of an option, and stores it in struct config. Each kind of option has a function
+ * for this.
  */
 #include "cli/setting.h"
 

@@ -1,5 +1,6 @@
 /*
- * Durations are computed with integers, so that they are exact and do not depend on the locale.
+ * Parses durations and signal names. Durations are computed with integers, so that they are exact
+ * and do not depend on the locale.
  */
 #include "cli/value.h"
 

@@ -1,5 +1,6 @@
 /*
- * cron mails every warning, so a correct line must not cause one.
+ * Warns about input that is valid, but probably a mistake. cron mails every warning, so a correct
+ * line must not cause one.
  */
 #include "cli/warnings.h"
 

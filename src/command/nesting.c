@@ -1,6 +1,7 @@
 /*
- * The variables of the job identify its holder. Without them, as with --attach or after `env -i`,
- * the PID in the lock does.
+ * Detects a run that would wait for the lock of the job that has started it. The variables of the
+ * job identify its holder. Without them, as with --attach or after `env -i`, the PID in the lock
+ * does.
  */
 #include "command/nesting.h"
 

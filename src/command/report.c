@@ -1,6 +1,7 @@
 /*
- * The server sends the age of a lock, and a waiter may report it much later. So an age is always
- * corrected by the time that has passed since it was read.
+ * Prints the messages and events that several modes have in common. The server sends the age of a
+ * lock, and a waiter may report it much later. So an age is always corrected by the time that has
+ * passed since it was read.
  */
 #include "command/report.h"
 

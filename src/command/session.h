@@ -67,7 +67,7 @@ int session_check_signals(struct session *session);
 
 /*
  * Releases the lock if it is held, and prints a warning if it had been lost. `record` is as in
- * lock_release. `loss_reported`: the user already knows about the loss.
+ * lock_release. `loss_reported`: a message has already reported the loss.
  */
 void session_release(struct session *session, const struct lock_run_record *record,
                      bool loss_reported);

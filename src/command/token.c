@@ -1,6 +1,6 @@
 /*
- * A token is the whole value of the lock's key, so that a compare-and-delete by another program
- * accepts it.
+ * --acquire, --extend, --release and --check: use a lock in separate calls of redislock. A token is
+ * the whole value of the lock's key, so that a compare-and-delete by another program accepts it.
  */
 #include "command/command.h"
 
@@ -25,7 +25,7 @@ int command_acquire(const struct config *config)
     if (status == STATUS_OK)
         (void)puts(session.lock->value);
     if (status == STATUS_OK && output_finish() != STATUS_OK) {
-        session_release(&session, NULL, false); /* nobody has received the token */
+        session_release(&session, NULL, false); /* the caller has not received the token */
         status = STATUS_OS;
     }
     session_close(&session);

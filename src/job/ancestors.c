@@ -1,6 +1,7 @@
 /*
- * A parent is assumed to wait for its child. The exception is a redislock that has adopted an
- * orphan, unless it runs with --wait-descendants.
+ * Searches the ancestors of this process for the holder of a lock. A parent is assumed to wait for
+ * its child. The exception is a redislock that has adopted an orphan, unless it runs with
+ * --wait-descendants.
  */
 #include "job/ancestors.h"
 

@@ -1,4 +1,7 @@
-/* The process must not keep a pipe, a terminal or a file system of the caller busy. */
+/*
+ * Starts the background process of --attach. It must not keep a pipe, a terminal or a file system
+ * of the caller busy.
+ */
 #include "job/background.h"
 
 #include <fcntl.h>

@@ -1,5 +1,6 @@
 /*
- * The parent process is not always the script: it may be a subshell, or a wrapper like timeout(1).
+ * Finds the script that has called redislock --attach. The parent process is not always the script:
+ * it may be a subshell, or a wrapper like timeout(1).
  */
 #include "job/caller.h"
 

@@ -1,6 +1,7 @@
 /*
- * Everything that the command needs is prepared before vfork(2). After it, the child shares the
- * memory of redislock: it makes only async-signal-safe calls, and writes only to `failure`.
+ * Starts the command. Everything that the command needs is prepared before vfork(2). After it, the
+ * child shares the memory of redislock: it makes only async-signal-safe calls, and writes only to
+ * `failure`.
  */
 #include "job/child.h"
 

@@ -1,4 +1,7 @@
-/* Each call reads /proc again, and follows the parents of the processes. */
+/*
+ * Finds and signals the processes of a job. Each call reads /proc again, and follows the parents of
+ * the processes.
+ */
 #include "job/descendants.h"
 
 #include <errno.h>

@@ -1,6 +1,7 @@
 /*
- * If the command has a process group of its own, one kill(2) reaches all of it. In the foreground,
- * the group also contains redislock and its caller, so each process is signalled separately.
+ * Sends signals to the processes of a job. If the command has a process group of its own, one
+ * kill(2) reaches all of it. In the foreground, the group also contains redislock and its caller,
+ * so each process is signalled separately.
  */
 #include "job/job.h"
 

@@ -1,5 +1,5 @@
 /*
- * Classifies the processes of a job, as SIGNALS in redislock(1) describes. The members are those
+ * Classifies the processes of a job, as docs/processes.md describes. The members are those
  * that must end before the lock is released; services and background processes may continue. A
  * process stays a member if it gets another parent, group or session, and its children are members.
  *

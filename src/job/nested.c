@@ -1,4 +1,7 @@
-/* The name of a redislock is that of its file, but its watchdog process always has the same name. */
+/*
+ * Recognizes other runs of redislock in /proc. The name of a redislock is that of its file, but its
+ * watchdog process always has the same name.
+ */
 #include "job/nested.h"
 
 #include <signal.h>

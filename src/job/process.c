@@ -1,6 +1,7 @@
 /*
- * A PID can belong to another process a moment later. So a signal is sent through a pidfd, after
- * the start time has shown that the process is still the one that was found.
+ * Reads processes from /proc, and signals them. A PID can belong to another process a moment later.
+ * So a signal is sent through a pidfd, after the start time has shown that the process is still the
+ * one that was found.
  */
 #include "job/process.h"
 

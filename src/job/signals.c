@@ -1,4 +1,7 @@
-/* A signal that the caller ignores stays ignored, for redislock and for the command. */
+/*
+ * Blocks the signals that redislock handles, and reads them from a descriptor. A signal that the
+ * caller ignores stays ignored, for redislock and for the command.
+ */
 #include "job/signals.h"
 
 #include <stddef.h>

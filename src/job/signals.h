@@ -1,6 +1,6 @@
 /*
- * redislock blocks all signals that concern a job at the start, and reads them from a descriptor,
- * so that no signal is lost between two steps.
+ * Receives signals. redislock blocks all signals that concern a job at the start, and reads them
+ * from a descriptor, so that no signal is lost between two steps.
  */
 #ifndef REDISLOCK_JOB_SIGNALS_H
 #define REDISLOCK_JOB_SIGNALS_H

@@ -9,7 +9,7 @@
  *     outcome = supervise(&plan);
  *     supervisor_release(&plan);
  *
- * The supervisor does not know the lock, only two timers. The renewal thread postpones them with
+ * The supervisor does not use the lock, only two timers. The renewal thread postpones them with
  * each renewal. If the thread hangs, they expire, and the job is stopped in time.
  */
 #ifndef REDISLOCK_JOB_SUPERVISOR_H

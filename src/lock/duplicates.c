@@ -1,6 +1,7 @@
 /*
- * Compares the run IDs of the servers. Without them, two addresses lead to the same server if one of
- * them was refused because of the token of the other. That needs no additional request.
+ * Finds a server that a quorum names twice, by comparing the run IDs of the servers. Without them,
+ * two addresses lead to the same server if one of them was refused because of the token of the
+ * other. That needs no additional request.
  */
 #include "lock/duplicates.h"
 

@@ -1,6 +1,6 @@
 /*
- * Other programs may write any value. If a single byte differs from the format, the value is not
- * redislock's.
+ * Writes and parses the value of a lock's key. Other programs may write any value. If a single byte
+ * differs from the format, the value is not redislock's.
  */
 #include "lock/holder.h"
 

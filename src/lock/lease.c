@@ -1,4 +1,4 @@
-/* Only arithmetic: these functions do not read a clock. */
+/* Computes when to renew a lock and when to stop its job. These functions do not read a clock. */
 #include "lock/lease.h"
 
 #include "base/clock.h"

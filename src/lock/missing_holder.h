@@ -1,5 +1,5 @@
 /*
- * Answers one question for a run that wants the lock: if the key is missing, may its holder still be
+ * Answers one question for a run that requests the lock: if the key is missing, may its holder still be
  * running? ACQUIRE receives the answer, and compares it with the record on the server.
  *
  * - The known holder: a waiter has seen an exclusive holder on this server. If its key disappears

@@ -1,4 +1,7 @@
-/* Only test builds check the table, because an abort would kill a job that may be healthy. */
+/*
+ * Lists the allowed changes between the states of a token. Only test builds check the table,
+ * because an abort would kill a job that may be healthy.
+ */
 #include "lock/state.h"
 
 #include <assert.h>

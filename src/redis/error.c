@@ -1,6 +1,6 @@
 /*
- * Servers only report errors as text. The first word is often a code, but not always, and it
- * changes between versions.
+ * Classifies the error replies of servers. Servers only report errors as text. The first word is
+ * often a code, but not always, and it changes between versions.
  */
 #include "redis/error.h"
 

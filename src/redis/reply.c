@@ -1,6 +1,6 @@
 /*
- * hiredis calls the functions in `functions` to create a reply. They take the memory from blocks,
- * which are freed together.
+ * Parses replies with hiredis, within a limit of memory. hiredis calls the functions in `functions`
+ * to create a reply. They take the memory from blocks, which are freed together.
  */
 #include "redis/reply.h"
 

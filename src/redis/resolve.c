@@ -1,6 +1,6 @@
 /*
- * getaddrinfo(3) has no deadline, so it runs in a thread of its own, which uses nothing but its
- * struct lookup. The last owner frees it.
+ * Looks up host names and caches their addresses. getaddrinfo(3) has no deadline, so it runs in a
+ * thread of its own, which uses nothing but its struct lookup. The last owner frees it.
  */
 #include "redis/resolve.h"
 

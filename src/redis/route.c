@@ -1,4 +1,7 @@
-/* Without any I/O, so that the unit tests cover every case. */
+/*
+ * Chooses the node for the next connection if a URL leads to several. There is no I/O here, so that
+ * the unit tests cover every case.
+ */
 #include "redis/route.h"
 
 #include <string.h>

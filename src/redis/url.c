@@ -1,6 +1,6 @@
 /*
- * A URL is divided into its parts before they are decoded, so that an encoded "@", ":" or "/" in a
- * password does not end it.
+ * Parses and prints the URLs of servers. A URL is divided into its parts before they are decoded,
+ * so that an encoded "@", ":" or "/" in a password does not end it.
  */
 #include "redis/url.h"
 

@@ -1,5 +1,6 @@
 /*
- * The hash slots are computed here, because the documented ACL does not allow CLUSTER KEYSLOT.
+ * Finds a lock name for each primary of a cluster. The hash slots are computed here, because the
+ * documented ACL does not allow CLUSTER KEYSLOT.
  */
 #include "admin/doctor/cluster.h"
 

@@ -1,5 +1,6 @@
 /*
- * Services and other products leave out fields, so a missing field does not prove anything.
+ * Checks a server's reply to INFO for --doctor. Services and other products leave out fields, so a
+ * missing field does not prove anything.
  */
 #include "admin/doctor/info.h"
 

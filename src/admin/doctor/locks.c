@@ -1,5 +1,6 @@
 /*
- * The test locks use the same functions as jobs, so they find what no question to the server shows.
+ * Acquires, renews and releases the test locks of --doctor. They use the same functions as jobs, so
+ * they find problems that no question to the server shows.
  */
 #include "admin/doctor/locks.h"
 

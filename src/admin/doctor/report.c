@@ -1,6 +1,6 @@
 /*
- * Every warning and every failure says what to do. Other programs may use the server, so the advice
- * is never to change its settings or to stop their work.
+ * Prints the results of --doctor. Every warning and every failure includes advice. Other programs
+ * may use the server, so the advice is never to change its settings or to stop their work.
  */
 #include "admin/doctor/report.h"
 
