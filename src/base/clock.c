@@ -60,7 +60,7 @@ void clock_timer_set(int timer, int64_t at_ms)
     (void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &when, NULL);
 }
 
-bool clock_timer_has_expired(int timer)
+bool clock_timer_take_expiry(int timer)
 {
     uint64_t expirations;
     return read(timer, &expirations, sizeof(expirations)) == (ssize_t)sizeof(expirations);

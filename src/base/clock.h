@@ -46,7 +46,7 @@ void clock_timer_set(int timer, int64_t at_ms);
  * Returns true if `timer` has expired, and resets it. Call this after poll(2): another thread may
  * have set the timer again since then.
  */
-bool clock_timer_has_expired(int timer);
+bool clock_timer_take_expiry(int timer);
 
 /* Returns the time until `at_ms` as a timeout for poll(2). */
 int clock_poll_timeout(int64_t at_ms);

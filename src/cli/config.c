@@ -271,7 +271,7 @@ static bool needs_password(const struct config *config)
 }
 
 /* Without --password-file, uses a credential of systemd, or REDISCLI_AUTH. */
-static bool find_password(struct load *load)
+static bool read_default_password(struct load *load)
 {
     struct config *config = load->config;
     const char *directory = find_variable(load, "CREDENTIALS_DIRECTORY");
@@ -321,7 +321,7 @@ static bool set_mode(struct load *load, const struct setting *setting)
  * end, and those that are needed for messages about the values. --help and --version are executed
  * at once. Leaves the operands in `operands`.
  */
-static bool find_mode(struct load *load, int argc, char **argv, char ***operands)
+static bool read_mode(struct load *load, int argc, char **argv, char ***operands)
 {
     struct config *config = load->config;
     struct arguments arguments = arguments_begin(argc, argv);
@@ -423,7 +423,7 @@ static bool check_quorum(struct load *load)
     return true;
 }
 
-static bool check_settings(struct load *load)
+static bool reconcile_settings(struct load *load)
 {
     struct config *config = load->config;
     /* With status 0 for a held lock, the calling script would continue without the lock. */
@@ -471,7 +471,7 @@ static void set_up_early_log(struct load *load)
 static bool read_settings(struct load *load)
 {
     return read_environment(load) && read_file(load) && read_redis_url(load) &&
-           read_defaults(load) && find_password(load) && check_settings(load);
+           read_defaults(load) && read_default_password(load) && reconcile_settings(load);
 }
 
 /* Reads everything after the mode is known. */
@@ -501,7 +501,7 @@ enum exit_status config_load(struct config *config, int argc, char **argv, char 
     char **operands = argv + argc;
     *config = (struct config){.kill_after_ms = -1, .status_fd = -1, .environment = environment};
     log_setup(&(struct log_settings){.event_fd = -1});
-    if (!find_mode(&load, argc, argv, &operands))
+    if (!read_mode(&load, argc, argv, &operands))
         return load.status;
     if (is_help(config->mode))
         return STATUS_OK;

@@ -311,8 +311,8 @@ struct arguments arguments_begin(int argc, char **argv)
     return (struct arguments){.next = first, .operands = first};
 }
 
-static enum arguments_result found(struct setting *setting, const struct option *option,
-                                   char *value)
+static enum arguments_result take_option(struct setting *setting, const struct option *option,
+                                         char *value)
 {
     *setting = (struct setting){.option = option,
                                 .value = value != NULL ? value : option->value_if_omitted,
@@ -322,15 +322,15 @@ static enum arguments_result found(struct setting *setting, const struct option 
 }
 
 /* The value is the next word, even if it looks like an option. */
-static enum arguments_result found_with_next_word(struct arguments *arguments,
-                                                  struct setting *setting,
-                                                  const struct option *option)
+static enum arguments_result take_with_next_word(struct arguments *arguments,
+                                                 struct setting *setting,
+                                                 const struct option *option)
 {
     if (*arguments->next == NULL) {
         log_error("--%s needs a value (%s)" TRY_HELP, option->name, option->value_name);
         return ARGUMENTS_INVALID;
     }
-    return found(setting, option, *arguments->next++);
+    return take_option(setting, option, *arguments->next++);
 }
 
 /* Prints an error and returns true if an unknown option has a known cause. */
@@ -371,11 +371,11 @@ static enum arguments_result read_letter(struct arguments *arguments, struct set
     enum arguments_result result;
     arguments->letters = option->value_name == NULL ? rest : NULL;
     if (option->value_name == NULL)
-        result = found(setting, option, NULL);
+        result = take_option(setting, option, NULL);
     else if (rest != NULL)
-        result = found(setting, option, rest);
+        result = take_option(setting, option, rest);
     else
-        result = found_with_next_word(arguments, setting, option);
+        result = take_with_next_word(arguments, setting, option);
     setting->letter = letter;
     return result;
 }
@@ -415,7 +415,7 @@ static enum release first_release_with(const char *name, size_t length)
  * Finds an option by its name or an abbreviation. Prints an error and returns NULL if there is
  * none. An abbreviation keeps the meaning that it had in the first release in which it matched.
  */
-static const struct option *find_long(const char *name, size_t length)
+static const struct option *resolve_long(const char *name, size_t length)
 {
     const struct option *match = NULL;
     char storage[512];
@@ -450,7 +450,7 @@ static enum arguments_result read_long(struct arguments *arguments, struct setti
 {
     size_t length = strcspn(word, "=");
     char *value = word[length] == '=' ? word + length + 1 : NULL;
-    const struct option *option = find_long(word, length);
+    const struct option *option = resolve_long(word, length);
     if (option == NULL)
         return ARGUMENTS_INVALID;
     if (option->value_name == NULL && value != NULL) {
@@ -458,8 +458,8 @@ static enum arguments_result read_long(struct arguments *arguments, struct setti
         return ARGUMENTS_INVALID;
     }
     if (option->value_name != NULL && value == NULL && !(option->flags & VALUE_OPTIONAL))
-        return found_with_next_word(arguments, setting, option);
-    return found(setting, option, value);
+        return take_with_next_word(arguments, setting, option);
+    return take_option(setting, option, value);
 }
 
 /*

@@ -61,7 +61,7 @@ static enum ancestor find_holder(pid_t holder, int64_t until_ms)
     return found;
 }
 
-static bool is_deadlock_with_fence(struct lock *lock, int64_t fence, int64_t until_ms)
+static bool detect_by_fence(struct lock *lock, int64_t fence, int64_t until_ms)
 {
     bool is_blocker = lock->blocker.holder.fence == fence;
     if (!is_blocker && lock->blocker.holder.kind != HOLDER_SHARED)
@@ -76,7 +76,7 @@ static bool is_deadlock_with_fence(struct lock *lock, int64_t fence, int64_t unt
     return lock_check(lock, fence, &deadline) == LOCK_OK;
 }
 
-bool nesting_is_deadlock(struct lock *lock, const struct config *config)
+bool nesting_detect_deadlock(struct lock *lock, const struct config *config)
 {
     const struct holder *holder = &lock->blocker.holder;
     /* another slot may become free */
@@ -86,7 +86,7 @@ bool nesting_is_deadlock(struct lock *lock, const struct config *config)
         clock_boot_ms() +
         (config->wait_ms == DURATION_INFINITE ? DETACH_MS : clock_min(config->wait_ms, DETACH_MS));
     int64_t fence = inherited_fence(lock);
-    if (fence > 0 && is_deadlock_with_fence(lock, fence, until_ms))
+    if (fence > 0 && detect_by_fence(lock, fence, until_ms))
         return true;
     return holder->pid > 0 && is_worth_searching(holder, config) && is_local_process(holder) &&
            find_holder((pid_t)holder->pid, until_ms) == ANCESTOR_WAITS;

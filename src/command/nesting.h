@@ -12,6 +12,6 @@
  * process, so that waiting for the lock would be a deadlock. With --wait, that result takes half a
  * second, in which the job may still detach this process.
  */
-bool nesting_is_deadlock(struct lock *lock, const struct config *config);
+bool nesting_detect_deadlock(struct lock *lock, const struct config *config);
 
 #endif

@@ -63,7 +63,7 @@ int session_acquire(struct session *session);
  * Returns 128 + N if a signal has asked redislock to end before the work has begun, or else
  * STATUS_OK.
  */
-int session_check_signals(struct session *session);
+int session_take_signal(struct session *session);
 
 /*
  * Releases the lock if it is held, and prints a warning if it had been lost. `record` is as in

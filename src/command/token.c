@@ -40,7 +40,7 @@ static const char *token_of(const struct config *config)
 }
 
 /* Returns the TTL of --acquire, unless the command line contains another one. */
-static int64_t ttl_of(const struct config *config, const char *token)
+static int64_t choose_ttl(const struct config *config, const char *token)
 {
     const struct config_origin *from = &config->from[OPTION_TTL];
     struct holder holder;
@@ -71,7 +71,7 @@ static struct lock *open_with_token(const struct config *config)
                   "printed");
         return NULL;
     }
-    struct lease lease = {.ttl_ms = ttl_of(config, token)};
+    struct lease lease = {.ttl_ms = choose_ttl(config, token)};
     struct lock_settings settings = session_lock_settings(config, &lease);
     settings.value = token;
     settings.no_restore = true; /* --extend reports that the lock was not held */

@@ -19,7 +19,7 @@ static void read_id(struct voter *voter, const void *context, const struct deadl
 {
     (void)context;
     if (voter->id[0] == '\0')
-        (void)server_run_id(voter->lock->server, voter->id, deadline);
+        (void)server_read_run_id(voter->lock->server, voter->id, deadline);
 }
 
 void duplicates_read_ids(struct voters *voters, struct deadline deadline)

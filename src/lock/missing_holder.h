@@ -53,14 +53,15 @@ struct head_start {
 /* --- Events --- */
 
 /* Call this if the request of `sent_ms` has found a holder whose key expires in `left_ms`. */
-void missing_holder_seen(struct missing_holder *missing, const struct holder *holder, int64_t mark,
-                         int64_t left_ms, int64_t sent_ms, int64_t now_server_ms);
+void missing_holder_note_seen(struct missing_holder *missing, const struct holder *holder,
+                              int64_t mark, int64_t left_ms, int64_t sent_ms,
+                              int64_t now_server_ms);
 
 /* Call this if the key of the known holder is missing although it has not released the lock. */
-void missing_holder_not_found(struct missing_holder *missing, int64_t now_server_ms);
+void missing_holder_note_not_found(struct missing_holder *missing, int64_t now_server_ms);
 
 /* Call this if the server has not worked since `since_ms`. */
-void missing_holder_unreachable(struct missing_holder *missing, int64_t since_ms);
+void missing_holder_note_outage(struct missing_holder *missing, int64_t since_ms);
 
 /* Call this after each attempt to acquire the lock, which includes its head start. */
 void missing_holder_end_attempt(struct missing_holder *missing, bool was_answered);

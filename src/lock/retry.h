@@ -3,7 +3,7 @@
  *
  *     struct retry retry = retry_begin(lock, progress, deadline);
  *     do
- *         result = request(lock, retry_attempt(&retry));
+ *         result = request(lock, retry_begin_attempt(&retry));
  *     while (retry_again(&retry, &result));
  */
 #ifndef REDISLOCK_LOCK_RETRY_H
@@ -26,14 +26,14 @@ struct retry {
  * Stores a failure and its reason in `lock`. Returns LOCK_UNAVAILABLE if the request is to be
  * repeated, otherwise LOCK_FAILED.
  */
-enum lock_result retry_judge(struct lock *lock, enum failure failure, const char *why);
+enum lock_result retry_note_failure(struct lock *lock, enum failure failure, const char *why);
 
 /* `progress` may be NULL. */
 struct retry retry_begin(struct lock *lock, const struct lock_progress *progress,
                          struct deadline deadline);
 
 /* Returns the deadline of the next attempt. */
-struct deadline *retry_attempt(struct retry *retry);
+struct deadline *retry_begin_attempt(struct retry *retry);
 
 /*
  * After a temporary failure, reports it, waits, and returns true if there is time for another

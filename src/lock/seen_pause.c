@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 
-void seen_pause_found(struct seen_pause *pause, const char *ids, int64_t left_ms)
+void seen_pause_note_found(struct seen_pause *pause, const char *ids, int64_t left_ms)
 {
     struct text text = TEXT_OVER(pause->ids);
     text_add(&text, ids);
@@ -12,14 +12,14 @@ void seen_pause_found(struct seen_pause *pause, const char *ids, int64_t left_ms
     pause->has_ended = false;
 }
 
-void seen_pause_not_found(struct seen_pause *pause)
+void seen_pause_note_not_found(struct seen_pause *pause)
 {
     if (pause->until_ms != 0)
         pause->has_ended = true;
     pause->until_ms = 0;
 }
 
-void seen_pause_lost(struct seen_pause *pause)
+void seen_pause_note_lost(struct seen_pause *pause)
 {
     pause->lost_until_ms = pause->until_ms;
     pause->until_ms = 0;

@@ -19,9 +19,9 @@ struct seen_pause {
 };
 
 /* Call one of these three after each answer to ACQUIRE. */
-void seen_pause_found(struct seen_pause *pause, const char *ids, int64_t left_ms);
-void seen_pause_not_found(struct seen_pause *pause);
-void seen_pause_lost(struct seen_pause *pause);
+void seen_pause_note_found(struct seen_pause *pause, const char *ids, int64_t left_ms);
+void seen_pause_note_not_found(struct seen_pause *pause);
+void seen_pause_note_lost(struct seen_pause *pause);
 
 /* Returns the IDs for the next ACQUIRE, or "" if no pause is to be expected. */
 const char *seen_pause_ids(const struct seen_pause *pause);

@@ -91,7 +91,7 @@ void client_close(struct client *client);
 
 /*
  * Sends commands in one write and reads their replies, which are valid until the next call. An
- * error reply is a reply, too: see client_refused. Disconnects on failure.
+ * error reply is a reply, too: see client_note_refusal. Disconnects on failure.
  *
  * Cancels a subscription, except that to link.channel if `delivers_late` is false. If the server
  * refuses this with BUSY, returns FAILURE_SCRIPT_RUNNING, and keeps connection and subscription.
@@ -106,7 +106,7 @@ enum failure client_ping(struct client *client, const struct deadline *deadline)
  * Call this after the reply to SUBSCRIBE. Then only use client_listen, or end the subscription with
  * client_call.
  */
-void client_subscribed(struct client *client);
+void client_note_subscribed(struct client *client);
 
 /* Does the same for a subscription that outlasts calls. `channel` must outlive the connection. */
 void client_keep_subscribed(struct client *client, const char *channel);
@@ -122,7 +122,7 @@ enum failure client_listen(struct client *client, const struct reply **message,
                            const struct deadline *deadline);
 
 /* Returns the class of an error reply, and describes it in client.why. */
-enum failure client_refused(struct client *client, const struct reply *reply);
+enum failure client_note_refusal(struct client *client, const struct reply *reply);
 
 /* Starts client.why again with the server's name and `why`. Returns `error`. */
 enum failure client_fail(struct client *client, enum failure error, const char *why);

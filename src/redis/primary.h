@@ -54,7 +54,7 @@ enum failure primary_confirm(struct primary *primary, enum server_purpose purpos
 void primary_skip_address(struct primary *primary);
 
 /* After an error reply: the next call uses another server, if that may help. */
-void primary_refused(struct primary *primary, enum failure error);
+void primary_note_refusal(struct primary *primary, enum failure error);
 
 /* Directs the next calls to another node of a cluster; after ASK, until primary_end_ask. */
 void primary_follow(struct primary *primary, const struct redirect *redirect);

@@ -140,7 +140,7 @@ static void host_free(struct host *host)
 }
 
 /* Returns the entry of a name, which becomes the first of the list. NULL: there is none. */
-static struct host *host_find(const char *name, uint16_t port)
+static struct host *host_move_to_front(const char *name, uint16_t port)
 {
     for (struct host **at = &hosts; *at != NULL; at = &(*at)->next) {
         struct host *host = *at;
@@ -231,7 +231,7 @@ static struct lookup *host_look_up(const char *name, uint16_t port, struct resol
 {
     struct lookup *lookup = NULL;
     pthread_mutex_lock(&hosts_mutex);
-    struct host *host = host_find(name, port);
+    struct host *host = host_move_to_front(name, port);
     if (host == NULL)
         host = host_add(name, port);
     if (host != NULL) {
@@ -256,7 +256,7 @@ static struct lookup *host_look_up(const char *name, uint16_t port, struct resol
 void resolve_prefer(const char *host, uint16_t port, const struct resolve_address *address)
 {
     pthread_mutex_lock(&hosts_mutex);
-    struct host *entry = host_find(host, port);
+    struct host *entry = host_move_to_front(host, port);
     if (entry != NULL) {
         host_update(entry);
         put_first(&entry->known, address);
@@ -267,7 +267,7 @@ void resolve_prefer(const char *host, uint16_t port, const struct resolve_addres
 void resolve_rotate(const char *host, uint16_t port)
 {
     pthread_mutex_lock(&hosts_mutex);
-    struct host *entry = host_find(host, port);
+    struct host *entry = host_move_to_front(host, port);
     if (entry != NULL) {
         host_update(entry);
         entry->refresh_ms = FAILED_REFRESH_MS;

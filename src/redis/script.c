@@ -87,9 +87,9 @@ static struct client_command make_command(struct words *words, const struct scri
 static enum failure check_reply(struct server *server, const struct reply *reply)
 {
     if (reply->kind == REPLY_ERROR)
-        return server_refused(server, reply);
+        return server_note_refusal(server, reply);
     if (reply->kind != REPLY_ARRAY || reply->count == 0)
-        return server_nonsense(server, "sent an unexpected reply to a script");
+        return server_note_nonsense(server, "sent an unexpected reply to a script");
     return NO_FAILURE;
 }
 
@@ -110,7 +110,7 @@ static enum failure run_plain(struct server *server, const struct client_command
     if (error != NO_FAILURE)
         return error;
     if (probe != NULL && replies[1]->kind == REPLY_ERROR && replies[0]->kind != REPLY_ERROR) {
-        error = server_refused(server, replies[1]);
+        error = server_note_refusal(server, replies[1]);
         /* a primary may refuse it too, for example because its disk is full */
         if (error == FAILURE_READONLY || failure_is(error, FAILURE_BUSY))
             return error;
@@ -127,7 +127,7 @@ static enum failure run_plain(struct server *server, const struct client_command
 static enum failure refused_transaction(struct server *server, const struct reply *error,
                                         bool has_ended)
 {
-    enum failure failure = server_refused(server, error);
+    enum failure failure = server_note_refusal(server, error);
     if (!has_ended) /* the connection may be subscribed, or in the transaction */
         server_disconnect(server);
     return failure == FAILURE_NONSENSE || failure == FAILURE_NO_PERMISSION ? FAILURE_DENIED
@@ -147,7 +147,7 @@ static enum failure run_and_subscribe(struct server *server, const struct client
     const struct reply *replies[4];
     enum failure error = server_call(server, SERVER_ACQUIRES, commands, 4, replies, deadline);
     if (failure_is(error, FAILURE_UNREACHABLE) &&
-        server_closes_on_subscribe(server, channel, deadline))
+        server_probe_close_on_subscribe(server, channel, deadline))
         return FAILURE_DENIED;
     if (error != NO_FAILURE && server_outcome_unknown(server))
         server_disconnect(server); /* it may be subscribed */
@@ -161,11 +161,11 @@ static enum failure run_and_subscribe(struct server *server, const struct client
             return refused_transaction(server, replies[i], was_aborted);
     if (results->kind != REPLY_ARRAY || results->count != 2) {
         server_disconnect(server);
-        return server_nonsense(server, "sent an unexpected reply to a transaction");
+        return server_note_nonsense(server, "sent an unexpected reply to a transaction");
     }
     if (results->items[1].kind == REPLY_ERROR)
         return refused_transaction(server, &results->items[1], true);
-    server_subscribed(server);
+    server_note_subscribed(server);
     *reply = &results->items[0];
     return check_reply(server, *reply);
 }

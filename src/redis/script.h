@@ -74,7 +74,7 @@ enum failure script_run(struct server *server, const struct reply **reply,
 
 /*
  * Runs `count` calls of one script that only reads, in one round trip. The replies are valid until
- * the next call for this server. They can be errors, also redirects: see server_refused.
+ * the next call for this server. They can be errors, also redirects: see server_note_refusal.
  * FAILURE_NONSENSE can mean that the replies together are too large.
  */
 enum failure script_run_many(struct server *server, const struct reply **replies,

@@ -47,7 +47,7 @@ bool server_may_redirect(const struct server *server);
 
 /*
  * Sends commands in one write and reads one reply to each. The replies are valid until the next
- * call. An error reply is a reply, too: see server_refused. Any result except NO_FAILURE means that
+ * call. An error reply is a reply, too: see server_note_refusal. Any result except NO_FAILURE means that
  * there are no replies. If a login or certificate has worked before, its refusal is
  * FAILURE_LOGIN_EXPIRED.
  */
@@ -97,10 +97,10 @@ bool server_connection_was_broken(const struct server *server);
 bool server_outcome_unknown(const struct server *server);
 
 /* Returns the class of an error reply, which server_why then describes. */
-enum failure server_refused(struct server *server, const struct reply *reply);
+enum failure server_note_refusal(struct server *server, const struct reply *reply);
 
 /* Describes a reply that makes no sense in server_why. Returns FAILURE_NONSENSE. */
-enum failure server_nonsense(struct server *server, const char *what);
+enum failure server_note_nonsense(struct server *server, const char *what);
 
 /* --- The connection --- */
 
@@ -138,14 +138,14 @@ struct pollfd server_watch(const struct server *server);
 /* --- For redis/script --- */
 
 /* Call this after the reply to SUBSCRIBE. */
-void server_subscribed(struct server *server);
+void server_note_subscribed(struct server *server);
 
 /*
  * After FAILURE_UNREACHABLE: returns true if the server closes each connection that subscribes to
  * `channel` in a transaction, but replies to other commands.
  */
-bool server_closes_on_subscribe(struct server *server, const struct text *channel,
-                                const struct deadline *deadline);
+bool server_probe_close_on_subscribe(struct server *server, const struct text *channel,
+                                     const struct deadline *deadline);
 
 /*
  * After FAILURE_REDIRECTED: the next call goes to the other node. Returns server_may_redirect.
@@ -169,8 +169,8 @@ void server_give_up(struct server *server, enum failure error);
  * Copies the server's run ID into `id`. It is the same for all names, addresses and databases of a
  * server, and changes when the server is restarted. It is "" if the user may not run INFO.
  */
-enum failure server_run_id(struct server *server, char id[SERVER_ID_MAX + 1],
-                           const struct deadline *deadline);
+enum failure server_read_run_id(struct server *server, char id[SERVER_ID_MAX + 1],
+                                const struct deadline *deadline);
 
 #define SERVER_MASTERS_MAX 1024 /* a cluster has up to 1,000 nodes */
 

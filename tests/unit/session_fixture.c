@@ -66,10 +66,10 @@ enum lock_result attempt_succeeds(struct lock *lock)
 
 enum lock_result attempt_fails(struct lock *lock)
 {
-    return retry_judge(lock, FAILURE_UNREACHABLE, "connection refused");
+    return retry_note_failure(lock, FAILURE_UNREACHABLE, "connection refused");
 }
 
 enum lock_result attempt_times_out(struct lock *lock, const struct deadline *deadline)
 {
-    return retry_judge(lock, deadline_wait(-1, 0, deadline), "no answer in time");
+    return retry_note_failure(lock, deadline_wait(-1, 0, deadline), "no answer in time");
 }

@@ -46,7 +46,7 @@ static enum lock_result acquire(struct lock *lock, enum acquire_mode mode,
     if (step == DOWN)
         return attempt_fails(lock);
     if (step == OLD_PASSWORD)
-        return retry_judge(lock, FAILURE_LOGIN_EXPIRED, "wrong password");
+        return retry_note_failure(lock, FAILURE_LOGIN_EXPIRED, "wrong password");
     if (step == HELD) {
         lock->was_refused = true;
         return LOCK_HELD;

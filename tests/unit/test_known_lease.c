@@ -11,7 +11,7 @@ static void see(struct missing_holder *waiter, enum holder_kind kind, int64_t fe
                 int64_t left_ms)
 {
     const struct holder holder = {.kind = kind, .fence = fence, .ttl_ms = TTL_MS};
-    missing_holder_seen(waiter, &holder, 0, left_ms, simulated_ms, simulated_ms);
+    missing_holder_note_seen(waiter, &holder, 0, left_ms, simulated_ms, simulated_ms);
 }
 
 static struct missing_holder waiter_that_saw_holder(void)
@@ -25,18 +25,18 @@ static void test_outages(void)
 {
     struct missing_holder waiter = waiter_that_saw_holder();
     simulated_ms += LEFT_MS - 1;
-    missing_holder_unreachable(&waiter, simulated_ms);
+    missing_holder_note_outage(&waiter, simulated_ms);
     CHECK_INT(missing_holder_left_ms(&waiter), TTL_MS, "a holder may renew just before an outage");
     simulated_ms += TTL_MS / 2;
-    missing_holder_unreachable(&waiter, simulated_ms);
+    missing_holder_note_outage(&waiter, simulated_ms);
     CHECK_INT(missing_holder_left_ms(&waiter), TTL_MS / 2, "but not during the outage");
     simulated_ms += TTL_MS / 2;
-    missing_holder_unreachable(&waiter, simulated_ms);
+    missing_holder_note_outage(&waiter, simulated_ms);
     CHECK_INT(missing_holder_left_ms(&waiter), 0, "after a whole TTL, the waiter takes over");
 
     waiter = waiter_that_saw_holder();
     simulated_ms += LEFT_MS + 1;
-    missing_holder_unreachable(&waiter, simulated_ms);
+    missing_holder_note_outage(&waiter, simulated_ms);
     CHECK_INT(missing_holder_left_ms(&waiter), 0, "an outage does not prolong an expired lease");
 }
 

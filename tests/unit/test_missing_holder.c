@@ -10,8 +10,8 @@ static bool waits_another_ttl(int64_t own_ms, int64_t server_ms)
 {
     const struct holder holder = {.kind = HOLDER_HELD, .fence = 7, .ttl_ms = TTL_MS};
     struct missing_holder missing = {.saw_outage = false};
-    missing_holder_seen(&missing, &holder, 0, TTL_MS / 2, clock_boot_ms() - own_ms, 0);
-    missing_holder_not_found(&missing, server_ms);
+    missing_holder_note_seen(&missing, &holder, 0, TTL_MS / 2, clock_boot_ms() - own_ms, 0);
+    missing_holder_note_not_found(&missing, server_ms);
     return missing_holder_left_ms(&missing) > TTL_MS / 2;
 }
 
@@ -19,7 +19,7 @@ static void test_head_start(void)
 {
     struct missing_holder missing = {.saw_outage = false};
     CHECK_INT(missing_holder_head_start_ms(&missing, TTL_MS, true), 0, "no outage, no head start");
-    missing_holder_unreachable(&missing, clock_boot_ms());
+    missing_holder_note_outage(&missing, clock_boot_ms());
     int64_t usual_ms = missing_holder_head_start_ms(&missing, TTL_MS, false);
     int64_t once_ms = missing_holder_head_start_ms(&missing, TTL_MS, true);
     CHECK(usual_ms > 0 && usual_ms <= 1000, "after an outage, a holder gets up to a second");

@@ -25,7 +25,7 @@ static enum lock_result release(struct lock *lock, const struct lock_run_record 
         clock_max(attempts.longest_interval_ms, simulated_ms - attempts.last_ms);
     attempts.last_ms = simulated_ms;
     if (attempts.outage == UNKNOWN_ERROR)
-        return retry_judge(lock, FAILURE_NONSENSE, "ERR unknown");
+        return retry_note_failure(lock, FAILURE_NONSENSE, "ERR unknown");
     return attempts.outage == SILENT ? attempt_times_out(lock, deadline) : attempt_fails(lock);
 }
 

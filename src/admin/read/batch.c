@@ -52,8 +52,9 @@ enum failure batch_read(struct batch *batch, size_t index, struct lock_state *st
     if (reply != NULL && lock_state_parse(state, reply))
         return NO_FAILURE;
     struct server *server = inspect_server(batch->inspector, name->node);
-    enum failure failure =
-        reply != NULL && reply->kind == REPLY_ERROR ? server_refused(server, reply) : NO_FAILURE;
+    enum failure failure = reply != NULL && reply->kind == REPLY_ERROR
+                               ? server_note_refusal(server, reply)
+                               : NO_FAILURE;
     if (failure == FAILURE_NOT_A_LOCK)
         return failure;
     if (failure == FAILURE_REDIRECTED &&

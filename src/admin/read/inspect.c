@@ -172,7 +172,7 @@ static enum failure try_masters(struct server *server, void *context,
         failure = masters->refused;
     } else if (attempt->is_cluster && masters->count == 0 &&
                masters->refused == NO_FAILURE) { /* it was removed from the cluster */
-        (void)server_nonsense(server, "does not know any slots of the cluster");
+        (void)server_note_nonsense(server, "does not know any slots of the cluster");
         failure = FAILURE_BUSY;
     }
     if (failure != NO_FAILURE)
@@ -217,7 +217,7 @@ enum failure inspect_find_nodes(struct inspector *inspector, size_t *count,
         failure = open_nodes(inspector, &masters);
     } else if (masters.count > 1) {
         /* the password must not be sent to addresses that a server has named */
-        (void)server_nonsense(inspector->asked, "this is a node of a cluster");
+        (void)server_note_nonsense(inspector->asked, "this is a node of a cluster");
         failure = FAILURE_IS_CLUSTER;
     }
     free(masters.at);
@@ -239,7 +239,7 @@ enum failure inspect_read(struct inspector *inspector, size_t node, const char *
         failure = inspect_repeat(inspector, INSPECT_ANY_NODE, try_script, &attempt, deadline);
     if (failure != NO_FAILURE || lock_state_parse(state, attempt.reply))
         return failure;
-    return server_nonsense(inspector->asked, "sent an unexpected reply to a script");
+    return server_note_nonsense(inspector->asked, "sent an unexpected reply to a script");
 }
 
 enum failure inspect_change(struct inspector *inspector, const struct script_call *call,
@@ -251,7 +251,7 @@ enum failure inspect_change(struct inspector *inspector, const struct script_cal
     if (failure != NO_FAILURE ||
         (attempt.reply->count >= 2 && reply_number(&attempt.reply->items[1], result)))
         return failure;
-    return server_nonsense(inspector->asked, "sent an unexpected reply to a script");
+    return server_note_nonsense(inspector->asked, "sent an unexpected reply to a script");
 }
 
 /* --- Opening ---------------------------------------------------------------------------------- */

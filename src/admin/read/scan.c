@@ -76,7 +76,7 @@ static enum failure try_scan(struct server *server, void *context, const struct 
     if (failure != NO_FAILURE)
         return failure;
     if (reply->kind == REPLY_ERROR)
-        return server_refused(server, reply);
+        return server_note_refusal(server, reply);
     bool is_new = server_connection(server) != scan->connection;
     scan->connection = server_connection(server);
     if (is_new && scan->cursor != 0) {
@@ -85,7 +85,7 @@ static enum failure try_scan(struct server *server, void *context, const struct 
         return NO_FAILURE;
     }
     if (reply->kind != REPLY_ARRAY || reply->count != 2 || reply->items[0].kind != REPLY_STRING)
-        return server_nonsense(server, "sent an unexpected reply to SCAN");
+        return server_note_nonsense(server, "sent an unexpected reply to SCAN");
     scan->cursor = strtoull(reply->items[0].bytes, NULL, 10);
     scan->names = &reply->items[1];
     return NO_FAILURE;
@@ -123,7 +123,7 @@ enum failure scan_names(struct inspector *inspector, size_t node, const struct s
         if (!pass_on(scan.names, search))
             return FAILURE_INTERRUPTED;
         if (scan.restarts > RESTARTS_MAX) {
-            (void)server_nonsense(server, "closes the connection again and again");
+            (void)server_note_nonsense(server, "closes the connection again and again");
             return FAILURE_UNREACHABLE;
         }
         if (!search->stepped(search->context))
