@@ -342,7 +342,8 @@ static bool is_same_situation(const struct lock_blocker *a, const struct lock_bl
 }
 
 /* A long wait reports only what has changed, so that it does not fill a log. */
-static void report_refused(void *context, const struct lock_blocker *blocker, const char *polling)
+static void report_refused(void *context, const struct lock_blocker *blocker,
+                           const struct lock_polling *polling)
 {
     struct waiting *waiting = context;
     char storage[512];
@@ -354,9 +355,9 @@ static void report_refused(void *context, const struct lock_blocker *blocker, co
         log_info("the server answers again");
     waiting->failed_ms = 0;
     waiting->warned = false;
-    if (polling != NULL && !waiting->polling)
-        log_info("waiting by polling: %s", polling);
-    waiting->polling = polling != NULL;
+    if (polling->cause != POLLING_OFF && !waiting->polling)
+        log_info("waiting by polling: %s", polling->why);
+    waiting->polling = polling->cause != POLLING_OFF;
     if (waiting->on_terminal)
         show_line(waiting, text.at);
     if (waiting->last.read_ms != 0 && is_same_situation(&waiting->last, blocker))

@@ -93,6 +93,16 @@ struct lock_attempt {
     int64_t first_requested_ms; /* when the first one was requested (clock_boot_ms) */
 };
 
+/* Why a waiter repeats its request at intervals. */
+struct lock_polling {
+    enum polling_cause {
+        POLLING_OFF,    /* it does not, because the server wakes it */
+        POLLING_DENIED, /* the user may not subscribe */
+        POLLING_OTHER
+    } cause;
+    char why[512];
+};
+
 struct lock_functions;
 
 /* An open lock. Read its fields after a call, but do not change them. */
@@ -117,20 +127,17 @@ struct lock {
     enum token_state state; /* on one server; only server_lock.c changes it */
     int64_t acquired_ms;    /* when the run got the lock */
     bool needs_repair;      /* a server of the quorum lacks the lock */
-    const char *polling;    /* why a waiter polls; NULL: the server wakes it */
-    bool lacks_pubsub;      /* it polls, because the user may not subscribe */
-    int64_t queue_number;   /* 0: none yet */
+    struct lock_polling polling;
+    int64_t queue_number; /* 0: none yet */
     struct missing_holder missing;
     struct seen_pause seen_pause;
 };
 
 /* Informs the caller during a long call. */
 struct lock_progress {
-    /*
-     * Called after each request of a waiter that was refused. `polling`: why it polls, or NULL if
-     * the server wakes it.
-     */
-    void (*refused)(void *context, const struct lock_blocker *blocker, const char *polling);
+    /* Called after each request of a waiter that was refused. */
+    void (*refused)(void *context, const struct lock_blocker *blocker,
+                    const struct lock_polling *polling);
     /*
      * Called after each attempt without a working server, if there is time for another one. May be
      * NULL.
@@ -171,6 +178,11 @@ static inline bool lock_is_lost(const struct lock *lock, enum lock_result result
 }
 
 /* --- Only for lock/ --------------------------------------------------------------------------- */
+
+static inline bool lock_is_polling(const struct lock *lock)
+{
+    return lock->polling.cause != POLLING_OFF;
+}
 
 enum acquire_mode {
     ACQUIRE_TRY,

@@ -280,6 +280,15 @@ only_states() {
     assert_between "$(grep -c 'waiting,' <<<"$stderr")" 1 4
 }
 
+@test "-v reports the reason for polling, not that of a later failure" {
+    local held='raw *7\r\n$4\r\nHELD\r\n$6\r\ntheirs\r\n:60000\r\n$13\r\n1700000000000\r\n:1\r\n:0\r\n:1\r\n'
+    local denied='reply -NOPERM no permissions'
+    talker_start --repeat-last "$held" 'reply :0' "$denied" "$denied" "$denied" "$denied" \
+        'reply -LOADING Redis is loading the dataset in memory' "$held" 'reply -ERR the end'
+    run --separate-stderr "$REDISLOCK_BIN" -u "$TALKER_URL" -v -w 20s job -- true
+    assert_line_stderr 'waiting by polling: .*NOPERM'
+}
+
 @test "-v reports polling once, not for each request" {
     local holder one
     may_not resetchannels

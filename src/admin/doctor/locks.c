@@ -12,14 +12,12 @@
 /* A failed run delays the next one by less than half of its --once, so this one is short. */
 #define FAILING_ONCE_MS 100
 
-enum waiter { WAITER_UNKNOWN, WAITER_IS_WOKEN, WAITER_LACKS_PERMISSION, WAITER_POLLS };
-
 struct trial {
     struct doctor *doctor;
     struct lock_settings settings;
-    const char *what;           /* "an exclusive lock" */
-    const struct lock *waiting; /* during a wait */
-    enum waiter waiter;
+    const char *what; /* "an exclusive lock" */
+    bool has_waited;  /* the server has answered a waiter */
+    enum polling_cause polling;
 };
 
 /* Returns true if a step had the result that it must have. Otherwise prints a failure. */
@@ -65,23 +63,19 @@ static bool release(const struct trial *trial, struct lock *lock,
                   lock_release(lock, record, NULL, &deadline), LOCK_OK);
 }
 
-static void note_polling(void *context, const struct lock_blocker *blocker, const char *polling)
+static void note_polling(void *context, const struct lock_blocker *blocker,
+                         const struct lock_polling *polling)
 {
     struct trial *trial = context;
     (void)blocker;
-    if (polling == NULL)
-        trial->waiter = WAITER_IS_WOKEN;
-    else if (trial->waiting->lacks_pubsub)
-        trial->waiter = WAITER_LACKS_PERMISSION;
-    else
-        trial->waiter = WAITER_POLLS;
+    trial->has_waited = true;
+    trial->polling = polling->cause;
 }
 
 static enum lock_result wait_for(struct trial *trial, struct lock *lock, int64_t wait_ms)
 {
     const struct lock_progress progress = {.refused = note_polling, .context = trial};
     const struct deadline deadline = {clock_boot_ms() + wait_ms, -1};
-    trial->waiting = lock;
     return lock_wait(lock, &progress, trial->doctor->config->connect_timeout_ms, &deadline);
 }
 
@@ -91,8 +85,7 @@ static enum lock_result wait_for_answer(struct trial *trial, struct lock *lock)
     const int64_t until_ms = doctor_deadline(trial->doctor).at_ms;
     for (int64_t wait_ms = WAIT_MS;; wait_ms *= 2) {
         enum lock_result result = wait_for(trial, lock, wait_ms);
-        bool is_late =
-            result == LOCK_UNAVAILABLE || (result == LOCK_HELD && trial->waiter == WAITER_UNKNOWN);
+        bool is_late = result == LOCK_UNAVAILABLE || (result == LOCK_HELD && !trial->has_waited);
         if (!is_late || clock_boot_ms() >= until_ms)
             return result;
     }
@@ -104,12 +97,12 @@ static void try_waiting(struct trial *trial)
     struct lock *other = open_lock(trial);
     if (other != NULL && passed(trial, other, "refuse", acquire(trial, other), LOCK_HELD) &&
         passed(trial, other, "wait for", wait_for_answer(trial, other), LOCK_HELD)) {
-        if (trial->waiter == WAITER_UNKNOWN)
+        if (!trial->has_waited)
             doctor_warn("cannot check the queue, because the server is too slow: increase "
                         "--connect-timeout");
-        else if (trial->waiter == WAITER_IS_WOKEN)
+        else if (trial->polling == POLLING_OFF)
             doctor_ok("waiting in the queue works");
-        else if (trial->waiter == WAITER_LACKS_PERMISSION)
+        else if (trial->polling == POLLING_DENIED)
             doctor_warn("waiters poll, because the user may not use pub/sub: allow +multi +exec "
                         "+subscribe +unsubscribe +publish +pubsub and the channels %s*",
                         trial->settings.prefix);
