@@ -100,7 +100,7 @@ enum failure deadline_wait(int fd, short events, const struct deadline *deadline
 
 int64_t clock_jitter(int64_t ms)
 {
-    int64_t span = ms * 2 / 5;
+    int64_t span = ms * 2 * CLOCK_JITTER_PERCENT / 100;
     return ms - span / 2 + random_below((uint32_t)span + 1);
 }
 

@@ -100,9 +100,12 @@ struct deadline backoff_begin_attempt(struct backoff *backoff, int64_t least_ms,
 enum failure backoff_wait(struct backoff *backoff, const struct deadline *deadline);
 
 /*
- * Returns `ms` plus or minus up to 20%, so that hosts which failed at the same time do not return
- * at the same time.
+ * Returns `ms` plus or minus up to CLOCK_JITTER_PERCENT, so that hosts which failed at the same
+ * time do not return at the same time.
  */
 int64_t clock_jitter(int64_t ms);
+
+#define CLOCK_JITTER_PERCENT 20
+#define CLOCK_JITTER_MAX(ms) ((ms) * (100 + CLOCK_JITTER_PERCENT) / 100)
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/log.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -16,6 +17,8 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+
+_Static_assert(LOG_LINE_MAX <= PIPE_BUF, "a pipe accepts a line in one piece");
 
 #define EVENT_END "}\n"
 

@@ -17,7 +17,7 @@
 #include "base/status.h"
 #include "base/text.h"
 
-#define LOG_LINE_MAX 4096 /* a pipe accepts this many bytes in one piece (PIPE_BUF) */
+#define LOG_LINE_MAX 4096
 
 enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
 

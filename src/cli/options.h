@@ -21,6 +21,7 @@
 
 #define CONFIG_SERVERS_MAX 15
 #define CONFIG_NAME_MAX    512 /* bytes in the name of a lock */
+#define CONFIG_PREFIX_MAX  128
 
 /* The default of --config. A packager can change it. */
 #ifndef REDISLOCK_CONFIG_FILE

@@ -17,7 +17,6 @@
 #include "cli/value.h"
 
 #define MESSAGE_MAX 1024
-#define PREFIX_MAX  128
 
 /*
  * Prints why a setting is invalid. The message begins with its source, as in "--ttl" or
@@ -168,7 +167,7 @@ static enum exit_status store_user(const struct setting *setting, const char **f
 
 static enum exit_status store_prefix(const struct setting *setting, const char **field)
 {
-    if (strlen(setting->value) > PREFIX_MAX)
+    if (strlen(setting->value) > CONFIG_PREFIX_MAX)
         return refuse(setting, "is longer than 128 bytes");
     for (const char *c = setting->value; *c != '\0'; c++) {
         if ((unsigned char)*c <= ' ' || strchr("{}\x7f", *c) != NULL)

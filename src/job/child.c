@@ -214,8 +214,6 @@ enum exit_status child_start(const struct child_request *request, pid_t *pid, st
 
 /* --- Its environment -------------------------------------------------------------------------- */
 
-#define STRINGS_BYTES 4096 /* enough for the longest name and key */
-
 /* Those of an outer run are replaced. */
 static const char *const names[] = {
     "REDISLOCK_NAME=", "REDISLOCK_LOCK_KEY=", "REDISLOCK_FENCE=", "REDISLOCK_SLOT="};
@@ -250,11 +248,11 @@ struct child_environment child_environment_make(char *const *caller, const char 
     while (caller[count] != NULL)
         count++;
     size_t size = (count + LENGTH(names) + 1) * sizeof(char *);
-    char **end = malloc(size + STRINGS_BYTES); /* the new strings follow the array */
+    char **end = malloc(size + CHILD_VARIABLES_BYTES); /* the new strings follow the array */
     struct child_environment environment = {.entries = end};
     if (end == NULL)
         return environment;
-    struct text strings = text_over((char *)end + size, STRINGS_BYTES);
+    struct text strings = text_over((char *)end + size, CHILD_VARIABLES_BYTES);
     for (size_t i = 0; i < count; i++)
         if (!is_ours(caller[i]))
             *end++ = caller[i];

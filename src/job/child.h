@@ -14,6 +14,8 @@
 #include "job/signals.h"
 #include "job/watchdog.h"
 
+#define CHILD_VARIABLES_BYTES 4096 /* for the variables that redislock adds */
+
 struct child_environment {
     char **entries; /* NULL-terminated; contains the strings of the caller. NULL: no memory */
     char **added;   /* the last of them: those that belong to this run */

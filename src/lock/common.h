@@ -18,6 +18,13 @@
 
 #define LOCK_SERVERS_MAX 15
 
+/*
+ * After a failed run with --once, the lock remains held, so that a short outage does not make every
+ * host fail. This lasts for a part of the time of --once, up to a limit.
+ */
+#define LOCK_FAILURE_HOLD_DIVISOR 10
+#define LOCK_FAILURE_HOLD_MS      60000
+
 enum lock_mode { LOCK_MODE_EXCLUSIVE, LOCK_MODE_SHARED, LOCK_MODE_SLOTS };
 
 /*

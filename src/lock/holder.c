@@ -11,11 +11,18 @@
 
 #include "base/clock.h"
 #include "base/secret.h"
+#include "lua/scripts.h"
 
 #define MAGIC            "redislock1"
 #define BOOT_TOLERANCE_S 2  /* the clock is adjusted, and the times are rounded */
 #define WORD_MAX         64 /* bytes of a name that are written */
 #define NUMBER_MAX       INT64_C(999999999999999999) /* the sum of two numbers does not overflow */
+
+_Static_assert(TOKEN_LENGTH == LUA_TOKEN_LENGTH, "the scripts recognize our tokens");
+_Static_assert(WORD_MAX == LUA_PROGRAM_MAX,
+               "holder_read_word recognizes a program that the scripts have cut");
+_Static_assert(3 * 3 * WORD_MAX + TOKEN_LENGTH + 256 <= HOLDER_VALUE_MAX,
+               "our value fits, with three encoded names and all numbers");
 
 enum field { FORMAT, TOKEN, FENCE, KIND, START, TTL, HOST, BOOT, PID, USER, COMMAND, FIELD_COUNT };
 

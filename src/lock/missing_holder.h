@@ -42,6 +42,10 @@ enum yield {
     YIELD_TO_LISTENING  /* also those */
 };
 
+/* These holders may delay an attempt for so long. */
+#define YIELD_LISTENING_MS 2000
+#define YIELD_RESTORING_MS 5000
+
 /* The holders to which one request leaves a missing lock. */
 struct head_start {
     int64_t outage_ms; /* not 0: all, also if the lock only expires within this time */

@@ -4,6 +4,10 @@
 
 #include "lock/common.h"
 
+/* A waiter counts as alive for this long after its last request. */
+#define QUEUE_POLL_LEASE_MS   5000
+#define QUEUE_LISTEN_LEASE_MS 30000
+
 /* See `sleep` in struct lock_functions. */
 enum failure queue_sleep(struct lock *lock, struct lock_wait *wait,
                          const struct deadline *deadline);

@@ -3,6 +3,9 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "lua/scripts.h"
+
+_Static_assert(LUA_PAUSE_IDS_LENGTH <= SEEN_PAUSE_IDS_MAX, "all IDs fit");
 
 void seen_pause_note_found(struct seen_pause *pause, const char *ids, int64_t left_ms)
 {

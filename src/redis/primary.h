@@ -10,6 +10,9 @@
 #include "redis/client.h"
 #include "redis/route.h"
 
+#define SENTINEL_TRUST_MS 100  /* the answer of a sentinel is used for this long */
+#define CLUSTER_TRUST_MS  1000 /* the same for a node of a cluster; a failover takes longer */
+
 /* What a call does to a lock. This decides what may happen if a server or the network fails. */
 enum server_purpose {
     /*

@@ -18,9 +18,8 @@
 #include "base/thread.h"
 
 /* The shortest time between two lookups of a name whose addresses are known. */
-#define REFRESH_MS        1000
-#define FAILED_REFRESH_MS 100 /* a holder must find a new address within its head start */
-#define HOSTS_MAX         64
+#define REFRESH_MS 1000
+#define HOSTS_MAX  64
 
 struct lookup {
     atomic_int owners; /* the thread, the host, and the callers that wait for the result */
@@ -270,7 +269,7 @@ void resolve_rotate(const char *host, uint16_t port)
     struct host *entry = host_move_to_front(host, port);
     if (entry != NULL) {
         host_update(entry);
-        entry->refresh_ms = FAILED_REFRESH_MS;
+        entry->refresh_ms = RESOLVE_FAILED_REFRESH_MS;
     }
     if (entry != NULL && entry->known.count > 1) {
         struct resolve_result *known = &entry->known;

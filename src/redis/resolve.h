@@ -15,7 +15,8 @@
 #include "base/clock.h"
 #include "base/failure.h"
 
-#define RESOLVE_ADDRESSES_MAX 16
+#define RESOLVE_ADDRESSES_MAX     16
+#define RESOLVE_FAILED_REFRESH_MS 100 /* between two lookups, after resolve_rotate */
 
 struct resolve_address {
     socklen_t length;

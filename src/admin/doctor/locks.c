@@ -7,10 +7,12 @@
 #include "lock/keys.h"
 #include "redis/script.h"
 
-#define WAIT_MS 200
-#define ONCE_MS (60 * 60 * 1000)
-/* A failed run delays the next one by less than half of its --once, so this one is short. */
-#define FAILING_ONCE_MS 100
+#define WAIT_MS         200
+#define ONCE_MS         (60 * 60 * 1000)
+#define FAILING_ONCE_MS 100 /* short, because try_run sleeps for half of it after a failure */
+
+_Static_assert(LOCK_FAILURE_HOLD_DIVISOR > 2,
+               "a failed run has released the lock after that sleep");
 
 struct trial {
     struct doctor *doctor;
