@@ -78,7 +78,7 @@ well_formed() {
     local time number=0
     while read -r time; do
         number=$((number + 1))
-        grep -qF "$time" "$PICTURES/loss.txt"
-    done < <(sed -nE 's/^\| ([0-9.]+ s) \|.*/\1/p' "$ROOT/docs/guarantees.md")
-    [ "$number" -eq 4 ]
+        grep -qF "\"$time\"" "$PICTURES/loss.txt"
+    done < <(grep -F '(pictures/loss.svg)' "$ROOT/docs/guarantees.md" | grep -oE '[0-9.]+ s')
+    [ "$number" -eq 3 ]
 }
