@@ -27,7 +27,7 @@ END
     printf '%s\n' '#!/bin/sh' 'echo "$HOST" >>reported' 'exit 22' >"$ROOM/bin/curl"
     chmod +x program "$ROOM"/bin/{chronic,curl}
     local name
-    for name in {report,send-mail,import,collect,backup,mirror,invoices}.sh "$ROOM/bin/pg_dump"; do
+    for name in {report,send-mail,import,collect,backup,mirror}.sh "$ROOM/bin/pg_dump"; do
         ln program "$name"
     done
 }
@@ -140,15 +140,4 @@ takes_over() {
     read -r _ hour _ <<<"$line"
     within=${line#*--within }
     assert_between "${within%%h *}" $((hour - 2)) "$hour" # the job starts at 2:00
-}
-
-@test "with the line for invoices, no host repeats the failed job" {
-    local host
-    first_host_fails invoices "$(example jobs.crontab | command_with invoices.sh)"
-    for host in second third; do
-        reap "$host"
-        assert_status 75
-        assert_one_line attempt
-    done
-    assert_equal "$(<ran)" broken
 }

@@ -229,39 +229,14 @@ line_of() {
 @test "backups run together, the maintenance runs alone, and later backups wait for it" {
     line_of shared 1
     line_of shared 2
-    backups_and_maintenance shared.1 shared.2
-}
-
-@test "with a slot and a shared lock, three backups run together, and none during the maintenance" {
-    line_of both
-    line_of shared 2
-    backups_and_maintenance both.1 shared.2
-    : >wait.backup.sh
-    local host
-    rm ran.*
-    for host in one two three four; do
-        spawn "$host" ./both.1
-    done
-    wait_until 5000 ran backup.sh 3
-    wait_until 5000 queue_length_is backups 1
-    # A backup that waits for a slot does not hold the shared lock yet.
-    assert_equal "$(rcli zcard 'lock:{lock:storage}:holders')" 3
-    rm wait.backup.sh
-    for host in one two three four; do
-        reap "$host"
-        assert_status 0
-    done
-}
-
-backups_and_maintenance() {
     : >wait.backup.sh
     : >wait.maintenance.sh
-    spawn one "./$1"
-    spawn two "./$1"
+    spawn one ./shared.1
+    spawn two ./shared.1
     wait_until 5000 ran backup.sh 2
-    spawn alone "./$2"
+    spawn alone ./shared.2
     wait_until 5000 queue_length_is storage 1
-    spawn late "./$1"
+    spawn late ./shared.1
     wait_until 5000 queue_length_is storage 2
     [[ ! -e ran.maintenance.sh ]]
     assert_equal "$(wc -l <ran.backup.sh)" 2

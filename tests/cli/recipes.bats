@@ -3,7 +3,7 @@
 # and commands. Only the address of the server and the path of redislock are replaced.
 # recipes-hosts.bats runs the lines for scheduled jobs on three hosts, and recipes-scripts.bats the scripts.
 # In heavy/, cron.bats runs the crontab with cron daemons, systemd.bats the units with systemd, fencing.bats the jobs
-# with a fencing token, and moving-over.bats the commands of other programs.
+# with a fencing token, and moving-over.bats the replacements of flock.
 #
 # no-asan: it tests the examples; other suites test the options that they use.
 # bats file_tags=no-asan

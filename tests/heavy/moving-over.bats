@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# The tables of "MOVING OVER" in redislock-recipes(7). Each redislock command must run the job, wait or give up as the
-# page says. The commands of flock(1) and etcdctl run, too, and must do the same.
+# REPLACING FLOCK in redislock-recipes(7). Each redislock command must run the job, wait or give up as the page says.
+# The commands of flock(1) run, too, and must do the same.
 
 load ../lib/common
 load ../lib/locks
@@ -12,8 +12,7 @@ setup() {
     home_make
     at_home
     # The job records that it has run, and exits 3.
-    printf '%s\n' '#!/bin/sh' 'echo ran >>ran.report.sh' 'env >environment' 'cat >stdin' \
-        'until [ ! -e wait.report.sh ]; do sleep 0.05; done' 'exit 3' >report.sh
+    printf '%s\n' '#!/bin/sh' 'echo ran >>ran.report.sh' 'exit 3' >report.sh
     printf '#!/bin/sh\n' >collect.sh
     chmod +x report.sh collect.sh
 }
@@ -31,10 +30,9 @@ pairs() {
 }
 
 # ends LINE [SECONDS]: runs a command and sets OUTCOME to its status, followed by ", with a message" if it printed a message,
-# or to "waits" if it is still running after SECONDS. A wait of ten seconds is shortened.
+# or to "waits" if it is still running after SECONDS.
 ends() {
-    local line=${1//-w 10 /-w 0.3 }
-    run --separate-stderr timeout "${2:-2}" sh -c "${line//\/run\/lock\/report/$ROOM/report.lock}"
+    run --separate-stderr timeout "${2:-2}" sh -c "${1//\/run\/lock\/report/$ROOM/report.lock}"
     OUTCOME=$status${stderr:+, with a message}
     [[ $status != 124 ]] || OUTCOME=waits
 }
@@ -101,105 +99,6 @@ keeps_out() {
     done
     exec 8>&-
     let_go holder
-}
-
-# --- etcd ---
-
-etcd_answers() {
-    ! process_gone "$etcd" && etcdctl endpoint health
-}
-
-# Starts a server for etcdctl on a random port. If another program uses the port, it tries the next one.
-etcd_start() {
-    local try port peer
-    need etcd etcdctl
-    for ((try = 0; try < 10; try++)); do
-        port=$((20000 + RANDOM % 6000 * 2))
-        peer=http://127.0.0.1:$((port + 1))
-        export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:$port
-        spawn etcd etcd --name alone --data-dir "$ROOM/etcd" --listen-client-urls "$ETCDCTL_ENDPOINTS" \
-            --advertise-client-urls "$ETCDCTL_ENDPOINTS" --listen-peer-urls "$peer" \
-            --initial-advertise-peer-urls "$peer" --initial-cluster "alone=$peer"
-        ! wait_until 10000 etcd_answers || return 0
-    done
-    fail "etcd does not start: $(cat "$ROOM/etcd.err")"
-}
-
-# of_environment NAME: prints a variable from the environment of the job.
-of_environment() {
-    sed -n "s/^$1=//p" environment
-}
-
-# runs_twice LINE OUTCOME KEY FENCE: asserts that the command runs the job twice, that the variable KEY contains the
-# name of the lock, and that the variable FENCE increases.
-runs_twice() {
-    free "$1" "$2"
-    [[ $(of_environment "$3") == *report* ]]
-    of_environment "$4" >fences
-    free "$1" "$2"
-    of_environment "$4" >>fences
-    assert_equal "$(wc -l <fences)" 2
-    rises fences
-}
-
-@test "each command of etcdctl lock and its replacement run, wait and number their holders" {
-    etcd_start
-    pairs from-etcdctl 'etcdctl lock'
-    assert_equal "${#THEIRS[@]}" 2
-    local number status_of_job=3
-    [[ $(etcdctl version) != *' 3.4'* ]] || status_of_job=1 # this version does not pass the status on
-    for number in 0 1; do
-        runs_twice "${THEIRS[number]}" "$status_of_job, with a message" ETCD_LOCK_KEY ETCD_LOCK_REV
-        runs_twice "${OURS[number]}" 3 REDISLOCK_LOCK_KEY REDISLOCK_FENCE
-    done
-
-    : >wait.report.sh
-    spawn theirs sh -c "${THEIRS[1]}"
-    wait_until 5000 test -s ran.report.sh
-    run -0 etcdctl lease timetolive "$(etcdctl lease list | tail -n 1)"
-    [[ $output == *'granted with TTL(30s)'* ]]
-    rm ran.report.sh
-    spawn ours sh -c "${OURS[1]}"
-    wait_until 5000 test -s ran.report.sh
-    assert_between "$(rcli pttl lock:report)" 20000 30000
-    for number in 0 1; do
-        keeps_out "${THEIRS[number]}" waits 0.9
-        keeps_out "${OURS[number]}" waits 0.9
-    done
-    rm wait.report.sh
-    reap theirs
-    assert_status "$status_of_job"
-    reap ours
-    assert_status 3
-}
-
-@test "etcdctl lock and redislock differ in their options, stdin and SIGTERM, as the page says" {
-    etcd_start
-    echo input >"$ROOM/input"
-    etcdctl lock report ./report.sh <"$ROOM/input" || true
-    [[ ! -s stdin ]]
-    redislock report -- ./report.sh <"$ROOM/input" || true
-    assert_equal "$(cat stdin)" input
-    # etcdctl uses words that look like options itself. redislock passes them to the command.
-    run etcdctl lock report sh -c 'exit 0'
-    assert_status 1
-    run redislock report sh -c 'exit 0'
-    assert_status 0
-    # After SIGTERM, etcdctl waits for the end of the command. redislock ends it.
-    : >wait.report.sh
-    rm -f ran.report.sh
-    spawn theirs etcdctl lock report ./report.sh
-    wait_until 5000 test -s ran.report.sh
-    kill -TERM "$theirs"
-    if wait_until 700 process_gone "$theirs" 2>/dev/null; then fail 'etcdctl has left its command'; fi
-    rm ran.report.sh
-    spawn ours redislock report -- ./report.sh
-    wait_until 5000 test -s ran.report.sh
-    kill -TERM "$ours"
-    reap ours
-    assert_status 143
-    rm wait.report.sh
-    reap theirs
 }
 
 @test "the formatted page contains the examples as they are run" {
