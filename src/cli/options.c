@@ -59,7 +59,7 @@ const struct option options[OPTION_COUNT] = {
         .flags = COMMON,
         .help = "if the lock is held, exit immediately (the default)"},
     [OPTION_JITTER] = {"jitter", 0, "DUR", KIND_DURATION, FIELD(jitter_ms), .default_value = "0",
-        .help = "wait for a random time up to DUR before the first attempt"},
+        .help = "wait for a random time up to DUR before the first request"},
     [OPTION_CONFLICT_EXIT_CODE] = {"conflict-exit-code", 'E', "N", KIND_NUMBER,
         FIELD(conflict_status), .default_value = "75", .max = 255, .flags = COMMON,
         .help = "exit status if the lock is held"},
