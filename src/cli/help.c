@@ -14,13 +14,14 @@
 
 static const char short_introduction[] =
     "Usage: redislock [OPTION]... NAME [--] COMMAND [ARG]...\n"
-    "Run COMMAND while holding the lock NAME in Redis. DUR is a time such as 5m.\n"
-    "\n";
+    "Run COMMAND while holding the lock NAME in Redis. DUR is a time such as 5m.\n";
 
+/* With these lines, -h fills a terminal of 24 lines. */
 static const char short_closing[] =
     "\n"
-    "Run a job once per night, although every host has it in its crontab:\n"
-    "  redislock --once 6h -w 4h nightly-report -- /srv/report.sh\n"
+    "One run per night:  redislock --once 6h -w 4h nightly-report -- ./report.sh\n"
+    "Show all jobs:      redislock --list\n"
+    "Monitor a job:      redislock --status --within 26h nightly-report\n"
     "For all options, see 'redislock --help' and 'man redislock'.\n";
 
 static const char introduction[] =
