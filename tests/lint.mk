@@ -72,8 +72,10 @@ lint-lua: $(BUILD)/lua/scripts.h
 lint-python:
 	$(quiet)flake8 $(filter-out $(exempt),$(python_files))
 
+# The first screen of redislock(1) shows the plain command and the crontab line.
 lint-text:
 	! mandoc -T lint $(manuals) 2>&1 | \
 		grep -vE 'referenced manual not found|outdated mandoc.db'
 	test "$$(mandoc man/redislock.1 | wc -l)" -le 600
+	test "$$(mandoc man/redislock.1 | head -n 23 | grep -c ' nightly-report -- ')" -eq 2
 	codespell src man completions tests tools debian docs *.md Makefile .ci

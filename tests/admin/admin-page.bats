@@ -35,24 +35,26 @@ is_paused() {
     lock --status --json nightly-report | jq -e '.[0].pause' >/dev/null
 }
 
-@test "--unlock leaves the pause, so the example stops a job everywhere" {
+@test "the first two questions: a failure is in the list, and in the runs of the job" {
+    run -3 lock nightly-report -c 'exit 3'
+    run -0 sh -c "$(example list)"
+    assert_line_output '^nightly-report .* status 3$'
+    run -0 sh -c "$(example status)"
+    assert_line_output '^  20.* 3  +sh$'
+}
+
+@test "--unlock leaves the pause" {
     hold one -t "$(lease 3000)" nightly-report
     queue_up two nightly-report
-    run -0 sh -c "$(example stop-everywhere)"
+    lock --pause 2h nightly-report
+    run -0 lock --unlock --force nightly-report
     assert_line_output '^the pause remains; --resume ends it$'
     reap one
     assert_status 79
-    run -0 sh -c "$(example stop-everywhere)"
+    run -0 lock --unlock --force nightly-report
     assert_line_output '^no job is running'
     is_queued "$two" nightly-report
     run -75 lock nightly-report -- true
-}
-
-@test "if the pause fails, the example does not pass the lock to the next job" {
-    hold one nightly-report
-    refuse_pause
-    run -69 sh -c "$(example stop-everywhere)"
-    let_go_quiet one
 }
 
 @test "the loop waits for a running job, but not for the pause or a minimum hold time" {
@@ -84,16 +86,6 @@ is_paused() {
     reap loop
     assert_status 0
     is_paused
-}
-
-@test "the example for --reset lets a job run once more, even if it is entered twice" {
-    lock --once 6h nightly-report -- true
-    sh -c "$(example undo)"
-    sh -c "$(example undo)"
-    run -0 lock --once 6h nightly-report -- echo ran
-    assert_output ran
-    run -0 lock --once 6h nightly-report -- echo ran
-    assert_no_output
 }
 
 @test "the user of the page deletes a record over TLS, and only in the database of the jobs" {

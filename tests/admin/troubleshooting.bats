@@ -31,6 +31,15 @@ assert_explained() {
     grep -qF "\`$1\`" text
 }
 
+@test "are all jobs well: the commands list the job, and fail until it has succeeded" {
+    answer all-well
+    run -3 redislock nightly-report -c 'exit 3'
+    run -2 sh commands
+    assert_line_output '^nightly-report .* status 3$'
+    redislock nightly-report -- true
+    run -0 sh commands
+}
+
 @test "the job did not run: --status names each reason" {
     local line=(redislock --once 6h --attempts 1 nightly-report --)
     answer did-not-run

@@ -60,9 +60,11 @@ program() {
     assert_no_output
 }
 
-@test "--within does not count a script with --attach or --acquire" {
-    redislock --release job "$(redislock --acquire job)"
-    sh -c 'redislock --attach job && true'
-    wait_until 5000 key_absent lock:job
-    run -2 redislock --status --within 1h job
+@test "the examples of -h run a job once, list it and monitor it" {
+    program report.sh 'echo ran'
+    redislock -h | sed -n 's/^[^:]*:  \+\(redislock \)/\1/p' >commands
+    run -0 sh -e commands
+    assert_line_output '^ran$'
+    assert_line_output '^nightly-report .* status 0'
+    assert_line_output '^nightly-report: succeeded'
 }

@@ -167,7 +167,7 @@ crontab_of_recipes() {
 
 @test "every example in redislock(1) works" {
     export PAGE=redislock.1
-    assert_equal "$(examples | wc -l)" 3
+    assert_equal "$(examples | wc -l)" 4
 
     { echo "REDISLOCK_URL=unix://$SOCK" && example once; } >./crontab
     here crontab
@@ -180,6 +180,8 @@ crontab_of_recipes() {
     done
     assert_equal "$(grep -c '' ran.report.sh)" 1
 
+    run_example plain
+    assert_equal "$(grep -c '' ran.report.sh)" 2
     run_example case
     assert_output deployed
     run_example line

@@ -123,9 +123,11 @@ rules_of_manual() {
 
 @test "the file of redislock.conf(5) works, and its test finds a wrong key" {
     export PAGE=redislock.conf.5
+    # package/own-server.bats runs these lines with TLS.
+    assert_equal "$(example file | sed '/^$/,$d')" "$(PAGE=docs/setup.md example host | grep ^REDISLOCK_)"
     rcli acl setuser cron on '>secret' '~lock:*' '&lock:*' +@all
     (umask 077 && echo secret >password)
-    example file | sed "s#=redis.*#=unix://$SOCK#; s#/etc/redislock.password#$PWD/password#" >new.conf
+    example file | sed "s#=redis.*#=unix://$SOCK#; /CACERT/d; s#/etc/redislock.password#$PWD/password#" >new.conf
     run -0 sh -c "$(example test)"
     assert_line_output '^ok .*logged in as cron'
     run -0 redislock --config new.conf job -- ./report.sh

@@ -179,8 +179,7 @@ variables_of_conf() {
 @test "the manual page describes the modes of --help and their exit statuses" {
     section redislock.1 SYNOPSIS >"$BATS_TEST_TMPDIR/synopsis"
     diff -u <(modes_of_help) \
-        <(sed 's/^\.Fl //; T; s/ | /\n/g' "$BATS_TEST_TMPDIR/synopsis" | sed -nE 's/^-([a-z]+).*/\1/p' |
-            sort -u)
+        <(grep -oE ' -[a-z]+' "$BATS_TEST_TMPDIR/synopsis" | cut -c3- | sort -u)
     diff -u <(modes_of_help) <(section redislock.1 'EXIT STATUS' |
         grep '^\.It Fl' | grep -oE -- '-[a-z]+' | cut -c2- | sort)
 }
