@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Tests for SECURITY CONSIDERATIONS in the manual page: where a password is visible and where not, what malicious
+# Tests for SECURITY.md: where a password is visible and where not, what malicious
 # names, values and servers can do, and how the program is hardened.
 
 load ../lib/common
