@@ -1,5 +1,5 @@
 /*
- * What one server may contain under our token. docs/architecture.md shows the transitions.
+ * What one server may contain under our token. state.c lists the transitions.
  *
  * A token is replaced only in STATE_IDLE and STATE_RELEASED, after the server has confirmed that it
  * is no longer in use, or after its lease has ended.
