@@ -61,7 +61,7 @@ selected := $(patsubst tests/unit/%.c,$(BUILD)/unit/%,$(foreach file,$(TESTS),$(
 # The longest suites start first; otherwise the other jobs would wait for them at the end.
 longest := $(patsubst %,tests/heavy/%.bats,cluster ticks compat-lines cron hiredis1 dist inject valgrind) \
 	$(call named,sequences sentinel quorum quorum-hold faults-hold attach server-errors once queue-outages waiting late-success \
-	security subscription descendants queue docs connect tls quorum-returns permissions watchdog)
+	security subscription many-names descendants queue docs connect tls quorum-returns permissions watchdog)
 in_order := $(filter $(selected),$(longest)) $(filter-out $(longest),$(selected))
 
 # Suites spend most of their time waiting, so there are more jobs than cores.

@@ -35,10 +35,10 @@ crashes() {
     assert_json .last_run.status 0
     runs_with 3
     assert_outcome 'failed 3' 3 1
-    hold one --once 1h job
+    hold one --once 10s job
     let_go one
     assert_outcome 'not counted' '0 \(not counted\)' 1
-    lock -w 1m --once 1h job -- true
+    lock -w 1m --once 10s job -- true
     assert_outcome 'status 0' 0 0
 }
 

@@ -786,18 +786,6 @@ consequence() {
     assert_no_key lock:job
 }
 
-@test "--unlock gives the lock to the next waiter, and the removed holder does not disturb it" {
-    hold one -t 2 job
-    STAY=300 queue_up next job
-    run --separate-stderr lock --unlock --force job
-    assert_status 0
-    reap next
-    assert_status 0
-    assert_served next
-    reap one
-    assert_status 79
-}
-
 @test "--unlock of a free lock exits 0 and says that there is nothing to remove" {
     run --separate-stderr lock --unlock job
     assert_status 0

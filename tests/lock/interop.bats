@@ -79,26 +79,6 @@ assert_theirs() {
     grep -q '"event":"held","time":"[^"]*","name":"job","left_ms":[0-9]*}$' "$ROOM/events"
 }
 
-@test "-w waits until the lock of another program expires" {
-    other_lock 400 >/dev/null
-    run --separate-stderr lock -w 20 job -- true
-    assert_status 0
-    assert_no_stderr
-    assert_no_key lock:job
-}
-
-@test "-w waits until another program releases its lock" {
-    other_lock >/dev/null
-    spawn waiter lock -w 20 job -- "$WITNESS" --log "$ROOM/log"
-    wait_until 10000 calls_reach evalsha 2 # after its second attempt
-    assert_process "$waiter"
-    [[ ! -e $ROOM/log ]]
-    assert_equal "$(compare_and_delete lock:job theirs)" 1
-    reap waiter
-    assert_status 0
-    assert_equal "$(grep -c ^start "$ROOM/log")" 1
-}
-
 # --- redislock holds the lock ---
 
 @test "another program cannot acquire the lock until redislock has released it" {

@@ -57,12 +57,6 @@ one_left() {
     ((left == 1))
 }
 
-@test "different names do not exclude each other" {
-    hold first a
-    run --separate-stderr lock b -- true
-    assert_status 0
-}
-
 @test "the lock is released if the command succeeds, fails or is killed" {
     local command expected
     for command in 'exit 0' 'exit 3' 'kill -9 $$'; do

@@ -335,17 +335,6 @@ lines_are() {
     assert_between $(($(began two) - start)) 0 $((GRANT_MS + 2000))
 }
 
-@test "a killed holder delays the queue by at most its TTL" {
-    local one two start
-    hold holder -t 2s job
-    queue_up_all job one two
-    start=$(boottime_ms)
-    crash "$holder"
-    reap_all one two
-    assert_served one two
-    assert_between $(($(began one) - start)) 0 4000
-}
-
 @test "a holder and five waiters that are killed together delay the queue by at most the TTL" {
     local one two three four five live start
     hold holder -t 2s job

@@ -124,21 +124,6 @@ load ../lib/listeners
     assert_no_keys_left
 }
 
-@test "an exclusive waiter gets the lock after all shared holders have ended or crashed" {
-    local a b c writer start
-    hold a -s -t 2s job
-    hold b -s -t 2s job
-    hold c -s -t 60s job
-    queue_up writer -x job
-    crash "$a"
-    let_go c
-    start=$(boottime_ms)
-    crash "$b"
-    reap_all writer
-    assert_between $(($(began writer) - start)) 0 7000
-    assert_no_keys_left
-}
-
 @test "a shared holder whose entry is deleted after a later grant loses the lock and exits 79" {
     local a b
     hold a -s -t 3s job

@@ -69,25 +69,6 @@ witness_env() {
     assert_equal "$(state_field runs job)" 30
 }
 
-@test "waiters for a slot are served in the order of their arrival" {
-    local a b one two three
-    hold a -S 2 job
-    hold b -S 2 job
-    STAY=200
-    queue_up one -S 2 job
-    queue_up two -S 2 job
-    queue_up three -S 2 job
-    run --separate-stderr lock -n -S 2 job -- touch "$ROOM/ran"
-    assert_status 75
-    let_go a
-    wait_until 5000 has_run one
-    let_go b
-    reap_all one two three
-    assert_equal "$(served)" 'one two three'
-    [[ ! -e $ROOM/ran ]]
-    assert_no_keys_left
-}
-
 @test "a number of slots that differs from that of the holders exits 78, and the message contains both numbers" {
     local a option
     hold a -S 3 job

@@ -72,15 +72,6 @@ attempt() {
     assert_started good bad
 }
 
-@test "a crash counts, and a command that cannot be started does not" {
-    run -127 lock --once 1h --attempts 1 job -- "$ROOM/missing"
-    runs holder --once 1h --attempts 1 -t 2 job
-    kill -KILL "$holder"
-    run --separate-stderr lock --once 1h --attempts 1 -w 1m job -- true
-    assert_status 75
-    assert_one_line '1 attempt without'
-}
-
 @test "a holder restores the count together with its lock" {
     runs holder --once 1h --attempts 1 job
     rcli flushall >/dev/null

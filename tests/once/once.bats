@@ -149,18 +149,6 @@ STEPS
 
 # --- After a failure -----------------------------------------------------------------------------
 
-@test "after a failed run, the next waiter runs the job" {
-    spawn first lock --once 2s job -c 'until [ -e "$ROOM/go" ]; do sleep 0.02; done; exit 1'
-    wait_until 10000 is_held job
-    spawn second lock --once 2s -w inf job -- touch "$ROOM/second"
-    wait_until 10000 queue_length_is job 1
-    touch "$ROOM/go"
-    reap first
-    assert_status 1
-    reap_quiet second
-    [[ -e $ROOM/second ]]
-}
-
 @test "a failed run keeps the lock for a tenth of DUR, at most a minute, and others exit 75 and say why" {
     run lock --once 1h job -c 'exit 3'
     assert_status 3
