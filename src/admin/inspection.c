@@ -1,6 +1,7 @@
 /*
- * The servers of a quorum are inspected in order, so that their output is not mixed. But a thread
- * for each of them makes a first request at once, so that their timeouts pass at the same time.
+ * Connects to the servers of a mode for administrators, and runs the mode on each. The servers of a
+ * quorum are inspected in order, so that their output is not mixed. But a thread for each of them
+ * makes a first request at once, so that their timeouts pass at the same time.
  */
 #include "admin/inspection.h"
 

@@ -136,8 +136,8 @@ static int list(struct inspection *inspection)
     struct names names = {.inspection = inspection, .shows_progress = isatty(STDERR_FILENO) == 1};
     int status = list_once(&names);
     while (status == STATUS_OK && watch_ms > 0) {
-        struct deadline pause = {clock_boot_ms() + watch_ms, -1};
-        (void)deadline_wait(-1, 0, &pause);
+        struct deadline next_frame = {clock_boot_ms() + watch_ms, -1};
+        (void)deadline_wait(-1, 0, &next_frame);
         status = list_once(&names);
     }
     names_free(&names);

@@ -65,9 +65,10 @@ static void print_state(const char *name, const struct lock_state *state, bool i
         text_add(line, "free");
         output_text(line);
     }
-    if (state->record.slots > 1) {
+    if (state->record.slots_in_use > 1) {
         line = line_begin_field("slots");
-        text_addf(line, "%zu of %lld in use", state->holder_count, (long long)state->record.slots);
+        text_addf(line, "%zu of %lld in use", state->holder_count,
+                  (long long)state->record.slots_in_use);
         output_text(line);
     }
     line_print_waiters(state, "");

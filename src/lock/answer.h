@@ -17,6 +17,6 @@ enum lock_result answer_read_ownership(struct lock *lock, const struct reply *re
 int64_t answer_number(const struct reply *reply, size_t index, int64_t otherwise);
 
 /* Stores that a reply was not as expected. Returns LOCK_FAILED. */
-enum lock_result answer_is_nonsense(struct lock *lock);
+enum lock_result answer_reject(struct lock *lock);
 
 #endif

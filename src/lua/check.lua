@@ -13,11 +13,11 @@ local function is_wanted(text)
   return holder.token and holder.fence == wanted_fence
 end
 
-local function confirm_if_exclusive()
+local function report_if_exclusive()
   return read_lock() and is_wanted(read_lock()) and {'OK', read_lock(), redis.call('PTTL', KEYS[1])}
 end
 
-local function confirm_if_shared()
+local function report_if_shared()
   local holders = redis.call('ZRANGEBYSCORE', KEYS[4], now(), '+inf', 'WITHSCORES')
   for i = 1, #holders, 2 do
     if is_wanted(holders[i]) then
@@ -30,6 +30,6 @@ local function report_loss()
   return read_lock() and {'TAKEN', read_lock(), redis.call('PTTL', KEYS[1])} or {'GONE'}
 end
 
-return confirm_if_exclusive()
-    or confirm_if_shared()
+return report_if_exclusive()
+    or report_if_shared()
     or report_loss()

@@ -15,12 +15,11 @@ local run = {
 
 local us = parse_value(run.value)
 
--- A repeated request finds the value instead of the vote.
-local function replace_vote()
-  return replace_holder(run.vote, us.text, run.ttl) or replace_holder(us.text, us.text, run.ttl)
-end
-
-local function confirm()
+local function confirm_if_voted()
+  -- A repeated request finds the value instead of the vote.
+  if not (replace_holder(run.vote, us.text, run.ttl) or replace_holder(us.text, us.text, run.ttl)) then
+    return nil
+  end
   local largest = digits(math.max(get_number(FIELD.last_fence), us.fence))
   set_fields(FIELD.last_fence, largest)
   if get_field(FIELD.current_run) ~= us.text then
@@ -32,5 +31,5 @@ local function confirm()
   return {'OK', largest, last_unlock()}
 end
 
-return replace_vote() and confirm()
+return confirm_if_voted()
     or {'GONE'}

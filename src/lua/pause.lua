@@ -8,7 +8,7 @@ local administrator = ARGV[4] -- the TAIL of the value
 
 -- A copy of this request that arrives late must not undo a later --pause or --resume.
 local function ignore_if_repeated()
-  return has_pause_id(get_field(FIELD.pause_ids), make_pause_id(request_token)) and {'OK', 0}
+  return has_pause_id(get_field(FIELD.pause_ids), pause_id_of(request_token)) and {'OK', 0}
 end
 
 local function pause()
@@ -20,7 +20,7 @@ local function pause()
     redis.call('ZREM', KEYS[4], earlier)
   end
   wake_all() -- an expiry sends no message, so each waiter must set its own timer for the end of the pause
-  add_pause_id(make_pause_id(request_token))
+  add_pause_id(pause_id_of(request_token))
   keep_record(duration) -- --list finds the pause by this key
   return {'OK', rest}
 end

@@ -1,5 +1,5 @@
--- RENEW for shared locks and slots. An expired holder still holds the lock if nobody has removed it, because every
--- new holder removes the expired ones first.
+-- RENEW_SHARED: renews the lease of a shared or slot holder. An expired holder still holds the lock if nobody has
+-- removed it, because every new holder removes the expired ones first.
 --
 -- KEYS  1 the holders
 -- Reply {"OK"} | {"GONE"}

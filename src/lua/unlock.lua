@@ -11,7 +11,7 @@ local request_id = client_time .. ':' .. #ARGV .. ':' .. #done_host .. ':' -- a 
 -- Its line in the history keeps a removed holder from counting as a crash. Its report replaces the line.
 local function note_removal(holder)
   if get_field(FIELD.current_run) == holder.text and holder.token then
-    force_fields(FIELD.history, add_line(get_field(FIELD.history), format_line(holder, nil, 'unlocked')))
+    force_set_fields(FIELD.history, with_line(get_field(FIELD.history), format_line(holder, nil, 'unlocked')))
   end
   clear_once_holder(holder.token or '')
 end
@@ -29,13 +29,13 @@ local function remove_holders()
 end
 
 -- FIELD.unlock_id is the ID of the last request, followed by the number in its reply.
-local function answer_if_repeated(removed)
+local function ignore_if_repeated(removed)
   local earlier_id, earlier_removed = string.match(get_field(FIELD.unlock_id), '^(.*:)(%d+)$')
   return removed == 0 and earlier_id == request_id and {'OK', tonumber(earlier_removed)}
 end
 
 local function open_lock(removed)
-  force_fields(FIELD.unlock_id, request_id .. digits(removed))
+  force_set_fields(FIELD.unlock_id, request_id .. digits(removed))
   -- With a larger fencing token, a removed holder cannot restore its key. This would also affect a newer holder, so
   -- it is left out if there is one.
   if redis.call('EXISTS', KEYS[1]) == 0 then
@@ -50,5 +50,5 @@ local function open_lock(removed)
 end
 
 local removed = remove_holders()
-return answer_if_repeated(removed)
+return ignore_if_repeated(removed)
     or open_lock(removed)

@@ -84,7 +84,7 @@ static struct client_command make_command(struct words *words, const struct scri
     return (struct client_command){words->words, words->lengths};
 }
 
-static enum failure check_reply(struct server *server, const struct reply *reply)
+static enum failure note_if_bad_reply(struct server *server, const struct reply *reply)
 {
     if (reply->kind == REPLY_ERROR)
         return server_note_refusal(server, reply);
@@ -116,7 +116,7 @@ static enum failure run_plain(struct server *server, const struct client_command
             return error;
     }
     *reply = replies[0];
-    return check_reply(server, *reply);
+    return note_if_bad_reply(server, *reply);
 }
 
 /*
@@ -124,8 +124,8 @@ static enum failure run_plain(struct server *server, const struct client_command
  * "SUBSCRIBE inside MULTI is not allowed" (Kvrocks), "command not supported inside transaction"
  * (ElastiCache Serverless).
  */
-static enum failure refused_transaction(struct server *server, const struct reply *error,
-                                        bool has_ended)
+static enum failure note_refused_transaction(struct server *server, const struct reply *error,
+                                             bool has_ended)
 {
     enum failure failure = server_note_refusal(server, error);
     if (!has_ended) /* the connection may be subscribed, or in the transaction */
@@ -158,16 +158,16 @@ static enum failure run_and_subscribe(struct server *server, const struct client
                        text_after(results->bytes, "execabort") != NULL;
     for (int i = 0; i < 4; i++) /* the first error is the reason why EXEC fails */
         if (replies[i]->kind == REPLY_ERROR)
-            return refused_transaction(server, replies[i], was_aborted);
+            return note_refused_transaction(server, replies[i], was_aborted);
     if (results->kind != REPLY_ARRAY || results->count != 2) {
         server_disconnect(server);
         return server_note_nonsense(server, "sent an unexpected reply to a transaction");
     }
     if (results->items[1].kind == REPLY_ERROR)
-        return refused_transaction(server, &results->items[1], true);
+        return note_refused_transaction(server, &results->items[1], true);
     server_note_subscribed(server);
     *reply = &results->items[0];
-    return check_reply(server, *reply);
+    return note_if_bad_reply(server, *reply);
 }
 
 static enum failure run_once(struct server *server, const struct script_call *call, bool by_text,

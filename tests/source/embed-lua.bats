@@ -70,7 +70,8 @@ refuses() { # MESSAGE
 }
 
 @test "C gets the names of the arguments, and the constants of the library" {
-    library sizes 'local ONE = 17 -- bytes' 'local ALL = 8 * ONE'
+    library sizes 'local ONE = 17 -- bytes' 'local ALL = 8 * ONE' \
+        'local FIELD = {' '  -- the lock' "  last_fence = 'fence', -- a number" '}'
     script re-new 'local run = {' '  ttl = tonumber(ARGV[3]), -- not ARGV[4]' '}' "local is_late = ARGV[2] == 'late'"
     script none 'return 1'
     "$EMBED" "$IN" "$OUT"
@@ -78,6 +79,7 @@ refuses() { # MESSAGE
 _Static_assert(RE_NEW_ARG_IS_LATE == 1 && RE_NEW_ARG_TTL == 2 && RE_NEW_ARG_COUNT == 3, "arguments");
 _Static_assert(NONE_ARG_COUNT == 0, "no arguments");
 _Static_assert(LUA_ONE == 17 && 136 / LUA_ALL == 1, "constants");
+_Static_assert(sizeof(LUA_FIELD_LAST_FENCE) == sizeof("fence"), "fields");
 C
 }
 

@@ -15,7 +15,7 @@ static struct record record_of(char server)
         history_add_run(&record.history, &run);
     if (server == 'c')
         history_add_run(&record.crashes, &run);
-    record.unreported = server >= '0' && server <= '9' ? server - '0' : server == 'c';
+    record.crashes_total = server >= '0' && server <= '9' ? server - '0' : server == 'c';
     return record;
 }
 
@@ -46,7 +46,7 @@ int main(void)
         for (size_t server = 0; server < count; server++)
             records[server] = record_of(cases[i].servers[server]);
         merge_records(&sum, records, count);
-        CHECK_INT(sum.unreported, cases[i].counted, "%s", cases[i].fact);
+        CHECK_INT(sum.crashes_total, cases[i].counted, "%s", cases[i].fact);
         CHECK_INT(sum.crashes.run_count, cases[i].listed, "the list for %s", cases[i].servers);
     }
     return check_done();

@@ -1,5 +1,6 @@
 /*
- * Programs depend on this output: add members, but never rename or reshape one.
+ * Prints locks and their records as JSON. Programs depend on this output: add members, but never
+ * rename or reshape one.
  */
 #include "admin/print/json.h"
 
@@ -171,20 +172,20 @@ static void json_once(const struct once_record *once)
 {
     if (!json_open_if("once", once->is_used))
         return;
-    if (json_open_if("success", once->success_host[0] != '\0')) {
-        json_string("host", once->success_host);
-        json_time("end", once->success_end_ms);
-        json_number("duration_ms", once->success_duration_ms);
+    if (json_open_if("success", once->done_host[0] != '\0')) {
+        json_string("host", once->done_host);
+        json_time("end", once->done_end_ms);
+        json_number("duration_ms", once->done_duration_ms);
         json_close('}');
     }
-    json_number("failures", once->failures);
-    json_number("unreported", once->unreported);
+    json_number("failures", once->failures_since_done);
+    json_number("unreported", once->crashes_total);
     json_number("attempts", once->attempts);
-    if (json_open_if("request", once->request_result[0] != '\0')) {
-        json_string("host", once->request.host);
-        json_time("time", once->request.start_ms);
+    if (json_open_if("request", once->last_request_result[0] != '\0')) {
+        json_string("host", once->last_request.host);
+        json_time("time", once->last_request.start_ms);
         json_string("result", once->printed_result);
-        json_string_or_null("refusal", once->request_refusal);
+        json_string_or_null("refusal", once->last_refusal);
         json_close('}');
     }
     json_close('}');
@@ -197,8 +198,8 @@ void json_print_lock(const char *name, const struct lock_state *state, bool is_f
     json_string("name", name);
     json_bool("held", lock_state_is_held(state));
     json_bool("record", state->record.exists);
-    json_number("slots", state->record.slots);
-    json_number("fence", state->record.fence > 0 ? state->record.fence : -1);
+    json_number("slots", state->record.slots_in_use);
+    json_number("fence", state->record.last_fence > 0 ? state->record.last_fence : -1);
     json_number("holding", state->holding);
     json_open("holders", '[');
     for (size_t i = 0; i < state->holder_count; i++)
@@ -210,12 +211,12 @@ void json_print_lock(const char *name, const struct lock_state *state, bool is_f
         json_waiter(&state->waiters[i]);
     json_close(']');
     json_run("last_run", &state->record.last_run);
-    json_number("runs", state->record.runs);
-    json_number("skips", state->record.skips);
-    json_number("losses", state->record.losses);
+    json_number("runs", state->record.runs_total);
+    json_number("skips", state->record.skips_total);
+    json_number("losses", state->record.losses_total);
     json_once(&state->record.once);
-    json_number("failures", state->record.failures);
-    json_number("unreported", state->record.unreported);
+    json_number("failures", state->record.failures_total);
+    json_number("unreported", state->record.crashes_total);
     json_run("last_failure", &state->record.last_failure);
     json_history(&state->record.history);
     json_pause(state);

@@ -1,5 +1,6 @@
 /*
- * Names and values in Redis may contain anything. output_text escapes them.
+ * Builds the lines and phrases that describe a lock. Names and values in Redis may contain
+ * anything. output_text escapes them.
  */
 #include "admin/print/line.h"
 
@@ -36,13 +37,14 @@ struct text *line_begin_field(const char *label)
 void line_print_holder(const char *name, const struct lock_state *state, size_t index)
 {
     const struct holder_state *holder = &state->holders[index];
-    struct lock_blocker blocker = {
-        .holder = holder->holder,
-        .read_ms = clock_boot_ms(),
-        .age_ms = holder->age_ms,
-        .left_ms = holder->left_ms,
-        .holders = 1,
-        .failed_status = state->record.last_run_failed != 0 ? state->record.last_run.status : -1};
+    struct lock_blocker blocker = {.holder = holder->holder,
+                                   .read_ms = clock_boot_ms(),
+                                   .age_ms = holder->age_ms,
+                                   .left_ms = holder->left_ms,
+                                   .holders = 1,
+                                   .failed_status = state->record.last_run_delays_next != 0
+                                                        ? state->record.last_run.status
+                                                        : -1};
     struct text *line = line_begin(name);
     report_add_holder(line, &blocker);
     if (holder->holder.slot > 0)
@@ -146,7 +148,7 @@ void line_add_request_result(struct text *text, const struct once_record *once)
                    {"held", "the lock was held"},     {"done", "the job was already done"},
                    {"paused", "the job was paused"},  {"exhausted", "the job had no attempt left"}};
     const char *result =
-        once->request_refusal != NULL ? once->request_refusal : once->request_result;
+        once->last_refusal != NULL ? once->last_refusal : once->last_request_result;
     for (size_t i = 0; i < sizeof(results) / sizeof(results[0]); i++)
         if (strcmp(result, results[i].result) == 0)
             text_add(text, results[i].words);

@@ -36,8 +36,8 @@ static bool is_success_left_out(const struct record *record, size_t rows)
 {
     for (size_t i = 0; i < rows; i++) {
         const struct run *run = &record->history.runs[i];
-        if (run->status == 0 && run->duration_ms == record->once.success_duration_ms &&
-            llabs(run_end_ms(run) - record->once.success_end_ms) < RECORD_SAME_TIME_MS)
+        if (run->status == 0 && run->duration_ms == record->once.done_duration_ms &&
+            llabs(run_end_ms(run) - record->once.done_end_ms) < RECORD_SAME_TIME_MS)
             return false;
     }
     return true;
@@ -50,11 +50,11 @@ static bool is_success_left_out(const struct record *record, size_t rows)
  */
 static void print_last_use(const struct record *record)
 {
-    if (record->held_fence > 0 || record->once.is_used || record->fence > record->now_ms ||
-        record->fence < run_end_ms(&record->history.runs[0]) + RECORD_SAME_TIME_MS)
+    if (record->held_fence > 0 || record->once.is_used || record->last_fence > record->now_ms ||
+        record->last_fence < run_end_ms(&record->history.runs[0]) + RECORD_SAME_TIME_MS)
         return;
     struct text *line = line_begin_field("last used");
-    line_add_time(line, record, record->fence);
+    line_add_time(line, record, record->last_fence);
     output_text(line);
 }
 
@@ -66,12 +66,12 @@ static void print_success(const struct record *record, size_t rows)
     if (end_ms == 0) {
         text_add(line, record_uncounted_success_ms(record) > 0 ? "none with --once" : "none");
     } else if (record_is_marked_as_done(record)) {
-        add_host_and_time(line, record, once->success_host, end_ms);
+        add_host_and_time(line, record, once->done_host, end_ms);
         text_add(line, ", marked as done by hand");
     } else if (once->is_used && is_success_left_out(record, rows)) {
-        add_host_and_time(line, record, once->success_host, end_ms - once->success_duration_ms);
+        add_host_and_time(line, record, once->done_host, end_ms - once->done_duration_ms);
         text_add(line, ", took ");
-        text_add_duration(line, once->success_duration_ms);
+        text_add_duration(line, once->done_duration_ms);
         text_add(line, ", ended ");
         line_add_age(line, record, end_ms);
     } else {
@@ -80,7 +80,7 @@ static void print_success(const struct record *record, size_t rows)
         if (host[0] != '\0')
             text_addf(line, ", on %s", host);
     }
-    if (once->success_host[0] != '\0' && once->limits.success[0] == '\0')
+    if (once->done_host[0] != '\0' && once->limits.done_request_time[0] == '\0')
         text_add(line, "; --reset has allowed another run");
     output_text(line);
 }
@@ -113,13 +113,13 @@ static void print_done_until(const struct record *record)
 static void print_failures(const struct record *record, size_t rows)
 {
     const struct run *last = &record->last_failure;
-    const int64_t recent = record->once.failures; /* version 0.2.0 counts only these */
-    const int64_t total = recent > record->failures ? recent : record->failures;
+    const int64_t recent = record->once.failures_since_done; /* version 0.2.0 counts only these */
+    const int64_t total = recent > record->failures_total ? recent : record->failures_total;
     if (total > 0) {
         struct text *line = line_begin_field("failures");
         text_add_int(line, total);
         /* `recent` leaves out crashes, runs without --once, and commands that were not started */
-        if (record->once.success_host[0] != '\0' &&
+        if (record->once.done_host[0] != '\0' &&
             (recent > 0 || !outcome_has_failed_since_done(record)))
             text_addf(line, " in total, %lld since the last success", (long long)recent);
         output_text(line);
@@ -148,10 +148,10 @@ static void print_attempts(const struct record *record)
 static void print_unreported(const struct record *record)
 {
     const struct run *last = &record->crashes.runs[0];
-    if (record->unreported <= 0)
+    if (record->crashes_total <= 0)
         return;
     struct text *line = line_begin_field("no report");
-    text_addf(line, "%lld (crashed, killed or disconnected)", (long long)record->unreported);
+    text_addf(line, "%lld (crashed, killed or disconnected)", (long long)record->crashes_total);
     if (record->crashes.run_count > 0) {
         text_add(line, "; the last one: ");
         add_host_and_time(line, record, last->host, last->start_ms);
@@ -164,13 +164,13 @@ static void print_unreported(const struct record *record)
 static void print_counters(const struct record *record)
 {
     struct text *line = line_begin_field("runs");
-    text_addf(line, "%lld ended, %lld skipped, %lld lost the lock", (long long)record->runs,
-              (long long)record->skips, (long long)record->losses);
+    text_addf(line, "%lld ended, %lld skipped, %lld lost the lock", (long long)record->runs_total,
+              (long long)record->skips_total, (long long)record->losses_total);
     output_text(line);
-    if (record->skips <= 0)
+    if (record->skips_total <= 0)
         return;
     line = line_begin_field("skipped");
-    text_addf(line, "%lld gave up because the lock was not free", (long long)record->skips);
+    text_addf(line, "%lld gave up because the lock was not free", (long long)record->skips_total);
     output_text(line);
 }
 
@@ -180,10 +180,10 @@ static void print_counters(const struct record *record)
 static void print_request(const struct record *record)
 {
     const struct once_record *once = &record->once;
-    if (once->request_result[0] == '\0' || strcmp(once->request_result, "started") == 0)
+    if (once->last_request_result[0] == '\0' || strcmp(once->last_request_result, "started") == 0)
         return;
     struct text *line = line_begin_field("last request");
-    add_host_and_time(line, record, once->request.host, once->request.start_ms);
+    add_host_and_time(line, record, once->last_request.host, once->last_request.start_ms);
     text_add(line, ": ");
     line_add_request_result(line, once);
     output_text(line);

@@ -1,5 +1,5 @@
 /*
- * Widths are columns of a terminal, not bytes.
+ * Formats the rows of --list. Widths are columns of a terminal, not bytes.
  */
 #include "admin/print/table.h"
 
@@ -110,7 +110,8 @@ static void add_holder(struct text *text, const struct lock_state *state)
         text_add(text, "(another program)");
     else if (holder->kind == HOLDER_RESIDUE)
         text_addf(text,
-                  state->record.last_run_failed != 0 ? "(failed on %s)" : "(minimum hold of %s)",
+                  state->record.last_run_delays_next != 0 ? "(failed on %s)"
+                                                          : "(minimum hold of %s)",
                   holder->host);
     else
         text_addf(text, "%s %lld %s", holder->host, (long long)holder->pid, holder->command);
@@ -162,19 +163,19 @@ static void add_last_run(struct text *row, const struct columns *columns,
 static void add_once(struct text *row, const struct lock_state *state)
 {
     const struct once_record *once = &state->record.once;
-    if (once->success_host[0] != '\0') {
+    if (once->done_host[0] != '\0') {
         text_add(row, "; succeeded ");
-        line_add_age(row, &state->record, once->success_end_ms);
+        line_add_age(row, &state->record, once->done_end_ms);
     } else {
         text_add(row, "; never succeeded");
     }
-    if (once->failures > 0)
-        text_addf(row, "; %lld failed", (long long)once->failures);
-    if (once->unreported > 0)
-        text_addf(row, "; %lld did not report", (long long)once->unreported);
-    if (once->request_result[0] != '\0') {
+    if (once->failures_since_done > 0)
+        text_addf(row, "; %lld failed", (long long)once->failures_since_done);
+    if (once->crashes_total > 0)
+        text_addf(row, "; %lld did not report", (long long)once->crashes_total);
+    if (once->last_request_result[0] != '\0') {
         text_add(row, "; requested ");
-        text_add_duration(row, state->record.now_ms - once->request.start_ms);
+        text_add_duration(row, state->record.now_ms - once->last_request.start_ms);
         text_add(row, " ago: ");
         line_add_request_result(row, once);
     }

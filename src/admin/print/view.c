@@ -1,6 +1,6 @@
 /*
- * The view uses the alternate screen, and each frame overwrites the last one,
- * so that it does not flicker.
+ * Draws the live view of --list --watch. The view uses the alternate screen, and each frame
+ * overwrites the last one, so that it does not flicker.
  */
 #include "admin/print/view.h"
 

@@ -1,6 +1,6 @@
 /*
- * A batch is sent only once. After a failure, inspect_read reads the remaining locks of that node
- * one by one, because it repeats requests.
+ * Reads many locks with one round trip for each node. A batch is sent only once. After a failure,
+ * inspect_read reads the remaining locks of that node one by one, because it repeats requests.
  */
 #include "admin/read/batch.h"
 

@@ -1,6 +1,7 @@
 /*
- * The lists are sorted here, because entries also come from the fields of older versions and from
- * other servers of a quorum. If a list is full, the oldest entry is dropped.
+ * Parses the lists of runs and hosts in a record, and adds entries to them. The lists are sorted
+ * here, because entries also come from the fields of older versions and from other servers of a
+ * quorum. If a list is full, the oldest entry is dropped.
  */
 #include "admin/read/history.h"
 

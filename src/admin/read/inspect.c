@@ -1,6 +1,6 @@
 /*
- * Each primary of a cluster has a connection of its own, because SCAN finds only the keys of one
- * node.
+ * Sends the requests of the modes for administrators, and repeats those that have failed. Each
+ * primary of a cluster has a connection of its own, because SCAN finds only the keys of one node.
  */
 #include "admin/read/inspect.h"
 

@@ -1,7 +1,8 @@
 /*
- * The record with the latest run is the basis, and the others fill its gaps. A counter is the
- * largest one of any server, so it can be too small if each of them has missed a run. Crashes
- * need a majority, because a server that misses a report counts a crash.
+ * Combines the records of the servers of a quorum. The record with the latest run is the basis, and
+ * the others fill its gaps. A counter is the largest one of any server, so it can be too small if
+ * each of them has missed a run. Crashes need a majority, because a server that misses a report
+ * counts a crash.
  */
 #include "admin/read/merge.h"
 
@@ -35,26 +36,26 @@ static void add_history(struct history *sum, const struct history *other, int64_
 
 static void add_success(struct once_record *sum, const struct once_record *other, int64_t shift_ms)
 {
-    if (other->success_end_ms <= 0)
+    if (other->done_end_ms <= 0)
         return;
-    const int64_t later_ms = other->success_end_ms + shift_ms - sum->success_end_ms;
-    const bool is_same = other->success_duration_ms == sum->success_duration_ms &&
-                         llabs(later_ms) < RECORD_SAME_TIME_MS;
+    const int64_t later_ms = other->done_end_ms + shift_ms - sum->done_end_ms;
+    const bool is_same =
+        other->done_duration_ms == sum->done_duration_ms && llabs(later_ms) < RECORD_SAME_TIME_MS;
     const int64_t until_ms = other->done_until_ms > 0 ? other->done_until_ms + shift_ms : 0;
     if (is_same) {
         /* one server that has missed a --reset is enough to skip a run */
         sum->done_until_ms = clock_max(sum->done_until_ms, until_ms);
-        if (other->failures > sum->failures)
-            sum->failures = other->failures;
+        if (other->failures_since_done > sum->failures_since_done)
+            sum->failures_since_done = other->failures_since_done;
     } else if (later_ms > 0) {
         sum->done_until_ms = until_ms;
-        sum->failures = other->failures;
+        sum->failures_since_done = other->failures_since_done;
     }
     if (later_ms <= 0)
         return;
-    sum->success_end_ms += later_ms;
-    memcpy(sum->success_host, other->success_host, sizeof(sum->success_host));
-    sum->success_duration_ms = other->success_duration_ms;
+    sum->done_end_ms += later_ms;
+    memcpy(sum->done_host, other->done_host, sizeof(sum->done_host));
+    sum->done_duration_ms = other->done_duration_ms;
     sum->window_ms = other->window_ms;
 }
 
@@ -62,12 +63,14 @@ static void add_once(struct once_record *sum, const struct once_record *other, i
 {
     sum->is_used = sum->is_used || other->is_used;
     add_success(sum, other, shift_ms);
-    if (other->request.start_ms > 0 && other->request.start_ms + shift_ms > sum->request.start_ms) {
-        sum->request = other->request;
-        sum->request.start_ms += shift_ms;
-        memcpy(sum->request_result, other->request_result, sizeof(sum->request_result));
+    if (other->last_request.start_ms > 0 &&
+        other->last_request.start_ms + shift_ms > sum->last_request.start_ms) {
+        sum->last_request = other->last_request;
+        sum->last_request.start_ms += shift_ms;
+        memcpy(sum->last_request_result, other->last_request_result,
+               sizeof(sum->last_request_result));
         memcpy(sum->printed_result, other->printed_result, sizeof(sum->printed_result));
-        sum->request_refusal = other->request_refusal;
+        sum->last_refusal = other->last_refusal;
     }
     const int64_t later_ms = other->first_attempt_ms + shift_ms - sum->first_attempt_ms;
     if (other->attempts > 0 &&
@@ -76,7 +79,7 @@ static void add_once(struct once_record *sum, const struct once_record *other, i
         sum->attempts = other->attempts;
         sum->first_attempt_ms += later_ms;
     }
-    if (other->limits.success[0] != '\0')
+    if (other->limits.done_request_time[0] != '\0')
         sum->limits = other->limits;
 }
 
@@ -90,8 +93,8 @@ static void count_history(struct record *sum)
         ended += run_has_report(run) && run->mark != RUN_UNSTARTED;
         failed += run->status > 0;
     }
-    sum->runs = clock_max(sum->runs, ended);
-    sum->failures = clock_max(sum->failures, failed);
+    sum->runs_total = clock_max(sum->runs_total, ended);
+    sum->failures_total = clock_max(sum->failures_total, failed);
 }
 
 static bool is_better_basis(const struct record *a, const struct record *b)
@@ -111,14 +114,15 @@ static void add_record(struct record *sum, const struct record *record)
     }
     const int64_t shift_ms = other.clock_offset_ms - sum->clock_offset_ms;
     sum->now_ms = clock_wall_ms() - sum->clock_offset_ms;
-    sum->fence = 0; /* it may follow the clock of any server */
+    sum->last_fence = 0; /* it may follow the clock of any server */
     sum->held_fence = clock_max(sum->held_fence, other.held_fence);
-    sum->runs = clock_max(sum->runs, other.runs);
-    sum->skips = clock_max(sum->skips, other.skips);
-    sum->losses = clock_max(sum->losses, other.losses);
-    sum->failures = clock_max(sum->failures, other.failures);
-    if (other.last_success_ms > 0)
-        sum->last_success_ms = clock_max(sum->last_success_ms, other.last_success_ms + shift_ms);
+    sum->runs_total = clock_max(sum->runs_total, other.runs_total);
+    sum->skips_total = clock_max(sum->skips_total, other.skips_total);
+    sum->losses_total = clock_max(sum->losses_total, other.losses_total);
+    sum->failures_total = clock_max(sum->failures_total, other.failures_total);
+    if (other.last_success_end_ms > 0)
+        sum->last_success_end_ms =
+            clock_max(sum->last_success_end_ms, other.last_success_end_ms + shift_ms);
     if (other.last_failure.fence > sum->last_failure.fence)
         sum->last_failure = shifted(&other.last_failure, shift_ms);
     add_once(&sum->once, &other.once, shift_ms);
@@ -133,7 +137,7 @@ static void add_record(struct record *sum, const struct record *record)
 static bool would_list(const struct record *record, const struct run *run)
 {
     const size_t listed = record->crashes.run_count;
-    return record->exists && (record->unreported <= (int64_t)listed ||
+    return record->exists && (record->crashes_total <= (int64_t)listed ||
                               (listed > 0 && record->crashes.runs[listed - 1].fence < run->fence));
 }
 
@@ -161,7 +165,7 @@ static void remove_false_crashes(struct record *record, const struct record *rec
         const struct run run = record->crashes.runs[i - 1];
         if (is_real_crash(&run, records, count))
             continue;
-        record->unreported--;
+        record->crashes_total--;
         history_remove_run(&record->crashes, &run);
         if (!history_has_report(&record->history, &run))
             history_remove_run(&record->history, &run);
@@ -185,13 +189,13 @@ void merge_records(struct record *sum, const struct record *records, size_t coun
         if (!record.exists)
             continue;
         remove_false_crashes(&record, records, count);
-        crashes[known++] = record.unreported;
+        crashes[known++] = record.crashes_total;
         add_record(sum, &record);
     }
     if (known == 0)
         return;
     /* older crashes are only numbers, so use the largest one that no majority contradicts */
     qsort(crashes, known, sizeof(crashes[0]), compare_numbers);
-    sum->unreported = clock_max(crashes[known > count / 2 ? count / 2 : known - 1],
-                                (int64_t)sum->crashes.run_count);
+    sum->crashes_total = clock_max(crashes[known > count / 2 ? count / 2 : known - 1],
+                                   (int64_t)sum->crashes.run_count);
 }

@@ -1,6 +1,7 @@
 /*
- * A server could return names forever, so the number of names and the time for SCAN are limited.
- * Memory grows with the locks that match, not with the other keys of the database.
+ * Collects, sorts and reads the locks that match the GLOB of --list. A server could return names
+ * forever, so the number of names and the time for SCAN are limited. Memory grows with the locks
+ * that match, not with the other keys of the database.
  */
 #include "admin/read/names.h"
 

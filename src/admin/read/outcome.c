@@ -1,6 +1,6 @@
 /*
- * The fields of the last run leave out crashes and commands that could not be started. Only the
- * history contains them.
+ * Decides whether a job is failing. The fields of the last run leave out crashes and commands that
+ * could not be started. Only the history contains them.
  */
 #include "admin/read/outcome.h"
 
@@ -26,8 +26,8 @@ static bool is_failure(enum outcome_kind kind)
  */
 static bool is_last_run_uncounted(const struct record *record)
 {
-    return record->last_run.status == 0 && record->last_run_failed != 0 &&
-           record->last_success_ms >= record->last_run.start_ms;
+    return record->last_run.status == 0 && record->last_run_delays_next != 0 &&
+           record->last_success_end_ms >= record->last_run.start_ms;
 }
 
 struct outcome outcome_of_last_run(const struct record *record)
@@ -44,7 +44,7 @@ struct outcome outcome_of_last_run(const struct record *record)
 /* The start counts, because a job that --unlock --done stops reports its end after the mark. */
 static bool has_started_since_done(const struct record *record, const struct run *run)
 {
-    const int64_t done_ms = record->once.success_end_ms;
+    const int64_t done_ms = record->once.done_end_ms;
     return run->start_ms >= done_ms ||
            (record_is_in_future(record, done_ms) && !record_is_in_future(record, run->start_ms));
 }

@@ -1,6 +1,7 @@
 /*
- * Older versions share the record, but write only some of its fields. Their runs are added to the
- * history here, and so is a run that has crashed since the last request.
+ * Parses the fields of a record, and answers questions about its successes and hosts. Older
+ * versions share the record, but write only some of its fields. Their runs are added to the history
+ * here, and so is a run that has crashed since the last request.
  */
 #include "admin/read/record.h"
 
@@ -9,8 +10,11 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "base/text.h"
+#include "lua/scripts.h"
 
 #define FUTURE_TOLERANCE_MS INT64_C(3600000)
+
+_Static_assert(HISTORY_MAX == LUA_HISTORY_LINES, "a history has room for all stored lines");
 
 /* Returns the value of a field, or a nil. */
 static const struct reply *find_field(const struct reply *fields, const char *name)
@@ -51,11 +55,11 @@ static struct holder read_holder(const struct reply *fields, const char *name)
 /* --unlock and --pause also store something for a mistyped name. */
 static bool is_used_by_runs(const struct reply *fields)
 {
-    bool is_unlocked = find_field(fields, "unlocked")->kind != REPLY_NIL;
+    bool is_unlocked = find_field(fields, LUA_FIELD_UNLOCK_ID)->kind != REPLY_NIL;
     for (size_t i = 0; i < fields->count; i += 2) {
         const struct reply *name = &fields->items[i];
-        if (!reply_is(name, "pauses") && !reply_is(name, "unlocked") &&
-            !(is_unlocked && reply_is(name, "fence")))
+        if (!reply_is(name, LUA_FIELD_PAUSE_IDS) && !reply_is(name, LUA_FIELD_UNLOCK_ID) &&
+            !(is_unlocked && reply_is(name, LUA_FIELD_LAST_FENCE)))
             return true;
     }
     return false;
@@ -64,19 +68,19 @@ static bool is_used_by_runs(const struct reply *fields)
 /* Reads DUR from "REQUEST:DUR:PROGRAM". */
 static int64_t read_window_ms(const struct reply *fields)
 {
-    const char *colon = strchr(find_field(fields, "once_job")->bytes, ':');
+    const char *colon = strchr(find_field(fields, LUA_FIELD_DONE_JOB)->bytes, ':');
     return colon != NULL ? text_parse_number(colon + 1, strcspn(colon + 1, ":"), REPLY_NUMBER_MAX)
                          : -1;
 }
 
 /*
- * Returns 0 if "once_job" is out of date, as after --reset or a success of version 0.2.0. The scripts
+ * Returns 0 if the field DONE_JOB is out of date, as after --reset or a success of version 0.2.0. The scripts
  * also ignore a success that is dated more than DUR in the future.
  */
 static int64_t read_done_until_ms(const struct record *record, const struct reply *fields)
 {
-    const char *job = find_field(fields, "once_job")->bytes;
-    const int64_t request_ms = read_number(fields, "once_request", 0);
+    const char *job = find_field(fields, LUA_FIELD_DONE_JOB)->bytes;
+    const int64_t request_ms = read_number(fields, LUA_FIELD_DONE_REQUEST_TIME, 0);
     const int64_t window_ms = record->once.window_ms;
     if (window_ms <= 0 || request_ms >= record->now_ms + window_ms ||
         text_parse_number(job, strcspn(job, ":"), REPLY_NUMBER_MAX) != request_ms)
@@ -100,22 +104,22 @@ static void read_attempts(struct once_record *once)
 
 static void read_limits(struct once_limits *limits, const struct reply *fields)
 {
-    struct text success = TEXT_OVER(limits->success);
+    struct text request_time = TEXT_OVER(limits->done_request_time);
     struct text attempts = TEXT_OVER(limits->attempts);
-    text_add(&success, find_field(fields, "once_request")->bytes);
-    text_add(&attempts, find_field(fields, "attempts")->bytes);
+    text_add(&request_time, find_field(fields, LUA_FIELD_DONE_REQUEST_TIME)->bytes);
+    text_add(&attempts, find_field(fields, LUA_FIELD_ATTEMPTS)->bytes);
 }
 
 /* Reads "TOKEN:REASON". It is out of date after another request or another result. */
 static const char *read_refusal(const struct once_record *once, const struct reply *fields)
 {
     const char *reason =
-        text_after(find_field(fields, "request_refusal")->bytes, once->request.token);
+        text_after(find_field(fields, LUA_FIELD_LAST_REFUSAL)->bytes, once->last_request.token);
     if (reason == NULL)
         return NULL;
-    if (strcmp(reason, ":paused") == 0 && strcmp(once->request_result, "held") == 0)
+    if (strcmp(reason, ":paused") == 0 && strcmp(once->last_request_result, "held") == 0)
         return "paused";
-    if (strcmp(reason, ":exhausted") == 0 && strcmp(once->request_result, "not started") == 0)
+    if (strcmp(reason, ":exhausted") == 0 && strcmp(once->last_request_result, "not started") == 0)
         return "exhausted";
     return NULL;
 }
@@ -123,36 +127,36 @@ static const char *read_refusal(const struct once_record *once, const struct rep
 static void read_once(struct record *record, const struct reply *fields)
 {
     struct once_record *once = &record->once;
-    read_word(fields, "once_host", TEXT_OVER(once->success_host));
-    once->success_end_ms = read_number(fields, "once_end", 0);
-    once->success_duration_ms = read_number(fields, "once_ms", 0);
+    read_word(fields, LUA_FIELD_DONE_HOST, TEXT_OVER(once->done_host));
+    once->done_end_ms = read_number(fields, LUA_FIELD_DONE_END, 0);
+    once->done_duration_ms = read_number(fields, LUA_FIELD_DONE_DURATION, 0);
     once->window_ms = read_window_ms(fields);
     once->done_until_ms = read_done_until_ms(record, fields);
-    once->failures = read_number(fields, "failures", 0);
-    once->unreported = read_number(fields, "unreported", 0);
-    once->request = read_holder(fields, "request");
-    struct text result = TEXT_OVER(once->request_result);
-    text_add(&result, find_field(fields, "request_result")->bytes);
-    read_word(fields, "request_result", TEXT_OVER(once->printed_result));
-    once->request_refusal = read_refusal(once, fields);
+    once->failures_since_done = read_number(fields, LUA_FIELD_FAILURES_SINCE_DONE, 0);
+    once->crashes_total = read_number(fields, LUA_FIELD_ONCE_CRASHES_TOTAL, 0);
+    once->last_request = read_holder(fields, LUA_FIELD_LAST_REQUEST);
+    struct text result = TEXT_OVER(once->last_request_result);
+    text_add(&result, find_field(fields, LUA_FIELD_LAST_REQUEST_RESULT)->bytes);
+    read_word(fields, LUA_FIELD_LAST_REQUEST_RESULT, TEXT_OVER(once->printed_result));
+    once->last_refusal = read_refusal(once, fields);
     read_limits(&once->limits, fields);
     read_attempts(once);
-    once->is_used = once->request_result[0] != '\0' || once->success_host[0] != '\0';
+    once->is_used = once->last_request_result[0] != '\0' || once->done_host[0] != '\0';
 
-    struct host host = {.asked_ms = once->request.start_ms};
-    memcpy(host.name, once->request.host, sizeof(host.name));
-    memcpy(host.stored_name, once->request.stored_host, sizeof(host.stored_name));
+    struct host host = {.asked_ms = once->last_request.start_ms};
+    memcpy(host.name, once->last_request.host, sizeof(host.name));
+    memcpy(host.stored_name, once->last_request.stored_host, sizeof(host.stored_name));
     history_add_host(&record->history, &host);
 }
 
 static void read_last_run(struct record *record, const struct reply *fields)
 {
     struct run *run = &record->last_run;
-    read_word(fields, "last_host", TEXT_OVER(run->host));
-    run->start_ms = read_number(fields, "last_start", 0);
-    run->duration_ms = read_number(fields, "last_ms", 0);
-    run->status = read_number(fields, "last_status", -1);
-    record->last_run_failed = read_number(fields, "last_failed", 0);
+    read_word(fields, LUA_FIELD_LAST_RUN_HOST, TEXT_OVER(run->host));
+    run->start_ms = read_number(fields, LUA_FIELD_LAST_RUN_START, 0);
+    run->duration_ms = read_number(fields, LUA_FIELD_LAST_RUN_DURATION, 0);
+    run->status = read_number(fields, LUA_FIELD_LAST_RUN_STATUS, -1);
+    record->last_run_delays_next = read_number(fields, LUA_FIELD_LAST_RUN_DELAYS_NEXT, 0);
     if (!run_exists(run))
         return;
     size_t position = history_find_run(&record->history, run);
@@ -169,8 +173,8 @@ static void read_last_run(struct record *record, const struct reply *fields)
  * Reads a field with the value of a run that has begun. If this run does not hold the lock any
  * more, it has not reported its end in time. Otherwise, the result does not exist.
  */
-static struct run read_abandoned(const struct reply *fields, const char *name,
-                                 const struct holder *holder)
+static struct run read_if_crashed(const struct reply *fields, const char *name,
+                                  const struct holder *holder)
 {
     const struct holder begun = read_holder(fields, name);
     if (holder != NULL && strcmp(holder->token, begun.token) == 0)
@@ -181,12 +185,13 @@ static struct run read_abandoned(const struct reply *fields, const char *name,
 /* Reads the crashes that a script has counted. Older versions store only the last one. */
 static void read_crashes(struct record *record, const struct reply *fields)
 {
-    const struct holder last_with_once = read_holder(fields, "unreported_run");
+    const struct holder last_with_once = read_holder(fields, LUA_FIELD_ONCE_CRASHED_HOLDER);
     const struct run run = run_of_holder(&last_with_once);
-    record->unreported = clock_max(read_number(fields, "no_reports", 0), record->once.unreported);
+    record->crashes_total =
+        clock_max(read_number(fields, LUA_FIELD_CRASHES_TOTAL, 0), record->once.crashes_total);
     history_add_run(&record->crashes, &run);
-    history_parse_runs(&record->crashes, find_field(fields, "last_no_report")->bytes);
-    history_parse_runs(&record->crashes, find_field(fields, "no_report_runs")->bytes);
+    history_parse_runs(&record->crashes, find_field(fields, LUA_FIELD_LAST_CRASH_LINE)->bytes);
+    history_parse_runs(&record->crashes, find_field(fields, LUA_FIELD_CRASH_LINES)->bytes);
 }
 
 /* Adds a crash as the next script will do it, so that the counter does not fall then. */
@@ -195,7 +200,7 @@ static void add_crash(struct record *record, const struct run *run)
     const int64_t counted_fence = record->crashes.runs[0].fence;
     if (!run_exists(run) || run->fence < counted_fence || history_has_run(&record->history, run))
         return;
-    record->unreported += run->fence > counted_fence;
+    record->crashes_total += run->fence > counted_fence;
     history_add_run(&record->crashes, run);
     history_add_run(&record->history, run);
 }
@@ -203,11 +208,12 @@ static void add_crash(struct record *record, const struct run *run)
 static void read_new_crashes(struct record *record, const struct reply *fields,
                              const struct holder *holder)
 {
-    const struct run with_once = read_abandoned(fields, "running", holder);
-    const struct run exclusive = read_abandoned(fields, "current", holder);
-    if (run_exists(&with_once) && with_once.fence != read_holder(fields, "unreported_run").fence)
-        record->once.unreported++;
-    if (with_once.fence >= record->fence)
+    const struct run with_once = read_if_crashed(fields, LUA_FIELD_ONCE_HOLDER, holder);
+    const struct run exclusive = read_if_crashed(fields, LUA_FIELD_CURRENT_RUN, holder);
+    if (run_exists(&with_once) &&
+        with_once.fence != read_holder(fields, LUA_FIELD_ONCE_CRASHED_HOLDER).fence)
+        record->once.crashes_total++;
+    if (with_once.fence >= record->last_fence)
         record->once.overdue = with_once;
     add_crash(record, &with_once);
     add_crash(record, &exclusive);
@@ -220,18 +226,19 @@ void record_parse(struct record *record, const struct reply *fields, int64_t now
     record->now_ms = now_ms;
     record->clock_offset_ms = clock_wall_ms() - now_ms;
     record->exists = is_used_by_runs(fields);
-    record->fence = read_number(fields, "fence", 0);
+    record->last_fence = read_number(fields, LUA_FIELD_LAST_FENCE, 0);
     record->held_fence = holder != NULL ? holder->fence : 0;
-    record->slots = read_number(fields, "slots", 1);
-    record->runs = read_number(fields, "runs", 0);
-    record->skips = read_number(fields, "skips", 0);
-    record->losses = read_number(fields, "losses", 0);
-    record->failures = read_number(fields, "failed", 0);
-    record->last_success_ms = read_number(fields, "last_success", 0);
-    record->last_success_had_once = read_number(fields, "last_plain", 1) == 0;
-    record->last_failure = run_parse(find_field(fields, "last_failure")->bytes);
-    history_parse_runs(&record->history, find_field(fields, "history")->bytes);
-    history_parse_hosts(&record->history, find_field(fields, "hosts")->bytes);
+    record->slots_in_use = read_number(fields, LUA_FIELD_SLOTS_IN_USE, 1);
+    record->runs_total = read_number(fields, LUA_FIELD_RUNS_TOTAL, 0);
+    record->skips_total = read_number(fields, LUA_FIELD_SKIPS_TOTAL, 0);
+    record->losses_total = read_number(fields, LUA_FIELD_LOSSES_TOTAL, 0);
+    record->failures_total = read_number(fields, LUA_FIELD_FAILURES_TOTAL, 0);
+    record->last_success_end_ms = read_number(fields, LUA_FIELD_LAST_SUCCESS_END, 0);
+    record->last_success_lacked_once =
+        read_number(fields, LUA_FIELD_LAST_SUCCESS_LACKED_ONCE, 1) != 0;
+    record->last_failure = run_parse(find_field(fields, LUA_FIELD_LAST_FAILURE_LINE)->bytes);
+    history_parse_runs(&record->history, find_field(fields, LUA_FIELD_HISTORY)->bytes);
+    history_parse_hosts(&record->history, find_field(fields, LUA_FIELD_REQUESTS_BY_HOST)->bytes);
     read_once(record, fields);
     read_last_run(record, fields);
     read_crashes(record, fields);
@@ -243,18 +250,18 @@ static int64_t any_success_ms(const struct record *record)
 {
     const struct run *last = &record->last_run;
     bool is_later =
-        run_exists(last) && last->status == 0 && run_end_ms(last) > record->last_success_ms;
-    return is_later ? run_end_ms(last) : record->last_success_ms;
+        run_exists(last) && last->status == 0 && run_end_ms(last) > record->last_success_end_ms;
+    return is_later ? run_end_ms(last) : record->last_success_end_ms;
 }
 
 int64_t record_last_success_ms(const struct record *record)
 {
-    return record->once.is_used ? record->once.success_end_ms : any_success_ms(record);
+    return record->once.is_used ? record->once.done_end_ms : any_success_ms(record);
 }
 
 bool record_is_marked_as_done(const struct record *record)
 {
-    return record->once.success_host[0] != '\0' && record->once.success_duration_ms < 0;
+    return record->once.done_host[0] != '\0' && record->once.done_duration_ms < 0;
 }
 
 bool record_is_in_future(const struct record *record, int64_t time_ms)
@@ -266,7 +273,7 @@ const char *record_last_success_host(const struct record *record)
 {
     const struct run *last = NULL;
     if (record->once.is_used)
-        return record->once.success_host;
+        return record->once.done_host;
     for (size_t i = 0; i < record->history.run_count; i++) {
         const struct run *run = &record->history.runs[i];
         if (run->status == 0 && (last == NULL || run_end_ms(run) > run_end_ms(last)))
@@ -282,8 +289,8 @@ int64_t record_uncounted_success_ms(const struct record *record)
 {
     int64_t end_ms = any_success_ms(record);
     /* a run with --once that was asked to stop has failed, even with status 0 */
-    bool had_once = record->last_success_had_once ||
-                    (record->last_run_failed != 0 && record->last_run.status == 0);
+    bool had_once = !record->last_success_lacked_once ||
+                    (record->last_run_delays_next != 0 && record->last_run.status == 0);
     return end_ms > record_last_success_ms(record) && !had_once ? end_ms : 0;
 }
 

@@ -1,6 +1,7 @@
 /*
- * What a server stores about the past runs of a name: the hash that redislock-protocol(7) calls its
- * state. Times are in milliseconds since 1970 by the server's clock.
+ * Reads the record of a lock: what a server stores about the past runs of a name. The members are
+ * named after the fields in src/lua/lib/record.lua. A crash is a run that has not reported its end
+ * before its key disappeared. Times are in milliseconds since 1970 by the server's clock.
  */
 #ifndef REDISLOCK_ADMIN_READ_RECORD_H
 #define REDISLOCK_ADMIN_READ_RECORD_H
@@ -16,27 +17,27 @@
 
 /* The fields that can keep a job from running again, as they are stored. --reset empties them. */
 struct once_limits {
-    char success[64];
+    char done_request_time[64];
     char attempts[128];
 };
 
-/* The part behind --once. */
+/* The part behind --once. The members done_* describe the last run that has done the job. */
 struct once_record {
-    bool is_used;                            /* the following fields contain something */
-    char success_host[HOLDER_FIELD_MAX + 1]; /* of the last successful run; "": there was none */
-    int64_t success_end_ms;
-    int64_t success_duration_ms; /* -1: an administrator has marked the job as done */
-    int64_t window_ms;           /* its DUR; -1: unknown */
-    int64_t done_until_ms;       /* runs with this DUR are skipped until then; 0: unknown */
-    int64_t failures;            /* since then */
-    int64_t unreported;          /* runs that have never reported their end */
-    struct holder request;       /* the last request, which came at `start_ms` */
-    char request_result[16];     /* "started", "not started", "held" or "done"; "": none */
-    char printed_result[16];     /* the same with passwords hidden; never compare it */
-    const char *request_refusal; /* "paused", "exhausted" or NULL */
-    int64_t attempts;            /* runs that have started for the last scheduled time */
-    int64_t first_attempt_ms;    /* when the first of them was requested */
-    struct run overdue;          /* its lock has expired, but its success would still count */
+    bool is_used;                         /* the following members contain something */
+    char done_host[HOLDER_FIELD_MAX + 1]; /* "": the job was never done */
+    int64_t done_end_ms;
+    int64_t done_duration_ms; /* -1: an administrator has marked the job as done */
+    int64_t window_ms;        /* its DUR; -1: unknown */
+    int64_t done_until_ms;    /* runs with this DUR are skipped until then; 0: unknown */
+    int64_t failures_since_done;
+    int64_t crashes_total;
+    struct holder last_request;   /* it came at `start_ms` */
+    char last_request_result[16]; /* "started", "not started", "held" or "done"; "": none */
+    char printed_result[16];      /* the same with passwords hidden; never compare it */
+    const char *last_refusal;     /* "paused", "exhausted" or NULL */
+    int64_t attempts;             /* runs that have started for the last scheduled time */
+    int64_t first_attempt_ms;     /* when the first of them was requested */
+    struct run overdue;           /* its lock has expired, but its success would still count */
     struct once_limits limits;
 };
 
@@ -44,23 +45,22 @@ struct record {
     int64_t now_ms;
     int64_t clock_offset_ms; /* how far the clock of this host is ahead */
     bool exists;             /* a run has used the name */
-    int64_t fence;           /* the last fencing token; 0: unknown */
-    int64_t held_fence;      /* that of the first holder; 0: none */
-    int64_t slots;           /* 1 for a lock without slots */
-    int64_t runs;            /* that have ended */
-    int64_t skips;           /* runs that did not get the lock */
-    int64_t losses;          /* runs that had lost the lock when they ended */
-    int64_t failures;
-    int64_t unreported;
-    struct run
-        last_run; /* that has ended; version 0.1.0 stored its start by the clock of its host */
-    int64_t last_run_failed; /* 1: it was a failed run with --once */
+    int64_t last_fence;      /* 0: unknown */
+    int64_t held_fence;      /* the fencing token of the first holder; 0: none */
+    int64_t slots_in_use;    /* the number of all slots; 1 for a lock without slots */
+    int64_t runs_total;      /* that have ended */
+    int64_t skips_total;     /* runs that did not get the lock */
+    int64_t losses_total;    /* runs that had lost the lock when they ended */
+    int64_t failures_total;
+    int64_t crashes_total;
+    struct run last_run;          /* that has ended; 0.1.0 stored its start by its host's clock */
+    int64_t last_run_delays_next; /* 1: it was a failed run with --once */
     struct run last_failure;
-    int64_t last_success_ms; /* the end of the last run with status 0; 0: unknown */
-    bool last_success_had_once;
+    int64_t last_success_end_ms; /* of the last run with status 0; 0: unknown */
+    bool last_success_lacked_once;
     struct once_record once;
     struct history history;
-    struct history crashes; /* the last runs that count as `unreported` */
+    struct history crashes; /* the last runs that count in crashes_total */
 };
 
 /* Parses the reply to HGETALL. `holder` is the first one that holds the lock, or NULL. */

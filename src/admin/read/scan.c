@@ -1,5 +1,5 @@
 /*
- * A lock is found by its own key or by that of its state.
+ * Finds the names of locks with SCAN. A lock is found by its own key or by that of its state.
  */
 #include "admin/read/scan.h"
 

@@ -1,6 +1,7 @@
 /*
- * Two names are similar if there are only a few typing errors between them, or if most of the
- * shorter one is also the end of the other one, as with "report" and "nightly-report".
+ * Finds the names that are similar to a mistyped one. Two names are similar if there are only a few
+ * typing errors between them, or if most of the shorter one is also the end of the other one, as
+ * with "report" and "nightly-report".
  */
 #include "admin/read/similar.h"
 

@@ -1,6 +1,6 @@
 /*
- * A server may send anything. What does not fit or is not valid is left out, and passwords are
- * hidden.
+ * Parses the reply of the script STATUS. A server may send anything. What does not fit or is not
+ * valid is left out, and passwords are hidden.
  */
 #include "admin/read/state.h"
 

@@ -20,7 +20,7 @@ end
 
 local function set_attempts(used, first)
   local stored = used == 1 and parse_attempts(get_field(FIELD.attempts))
-  force_fields(FIELD.attempts, format_attempts(used, first, stored and format_attempts(stored.used, stored.first)))
+  force_set_fields(FIELD.attempts, format_attempts(used, first, stored and format_attempts(stored.used, stored.first)))
 end
 
 -- Stores that at least `attempt` runs have started, of which the first was requested `first_age` ago. That age is too
@@ -36,6 +36,7 @@ end
 local function take_back_attempt()
   local stored = parse_attempts(get_field(FIELD.attempts))
   if stored then
-    force_fields(FIELD.attempts, stored.used == 1 and stored.previous or format_attempts(stored.used - 1, stored.first))
+    local earlier = stored.used == 1 and stored.previous or format_attempts(stored.used - 1, stored.first)
+    force_set_fields(FIELD.attempts, earlier)
   end
 end

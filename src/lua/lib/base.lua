@@ -1,4 +1,4 @@
--- The keys, the clock and the rules that all scripts share.
+-- Defines the keys, the clock and the rules that all scripts share.
 --
 -- KEYS  1 the lock       string: the value of the exclusive holder, or of another program
 --       2 the record     hash: see record.lua
@@ -8,8 +8,12 @@
 --       6 the tombstone  exists for a while after the attempt with our token was cancelled
 -- ARGV  1 the client's time
 --
--- All times are in ms. A script ends with a list of decisions. Each returns the reply, or nothing to let the next one
--- decide.
+-- All times are in ms. A script ends with a list of decisions, which are joined by `or`. Each returns the reply, or
+-- nothing to let the next one decide. A step never replies, and is a statement of its own.
+--
+-- A function that changes stored data or wakes a process starts with a verb for that, such as set, record, take, prune
+-- or wake. Functions that only find, read, list, parse, format, reply, report, refuse or ignore do neither. Nor do
+-- those whose name is a noun or a question.
 --
 -- The first write of a script matters. A replica refuses it. If the memory is full, Redis refuses a first write that
 -- needs memory, but after PEXPIRE, DEL or ZREM it accepts all others.
@@ -26,6 +30,12 @@ end
 -- Returns true if redis.pcall has returned an error.
 local function is_error(reply)
   return type(reply) == 'table' and reply['err'] ~= nil
+end
+
+-- Ends the script with an error on a replica, whose data may be old. Call this only if the tombstone does not exist, so
+-- that nothing changes.
+local function fail_on_replica()
+  redis.call('DEL', KEYS[6])
 end
 
 -- Returns the server's time, because the clocks of the hosts differ. If the user may not run TIME, returns the client's

@@ -4,7 +4,7 @@
 local function begin_run(holder, age, window)
   note_crash(current_run(), holder)
   if window == 0 then
-    force_fields(FIELD.current_run, is_exclusive_run(holder) and holder.text or format_ended({fence = 0}))
+    force_set_fields(FIELD.current_run, is_exclusive_run(holder) and holder.text or format_ended({fence = 0}))
     return
   end
   local earlier = parse_value(get_field(FIELD.once_holder))
@@ -13,7 +13,7 @@ local function begin_run(holder, age, window)
     count_once_crash(earlier)
   end
   note_request(holder, age, window, 'started')
-  force_fields(FIELD.current_run, holder.text, FIELD.once_holder, holder.text)
+  force_set_fields(FIELD.current_run, holder.text, FIELD.once_holder, holder.text)
 end
 
 -- Takes back begin_run and the attempt, if they belong to `token`.
@@ -23,12 +23,12 @@ local function undo_run(token)
     if read_lock() ~= current.text then
       count_late_holder(current)
     end
-    force_fields(FIELD.current_run, format_ended({fence = current.fence}))
+    force_set_fields(FIELD.current_run, format_ended({fence = current.fence}))
   end
   if clear_once_holder(token) then
     take_back_attempt()
     if is_last_request(token) then
-      force_fields(FIELD.last_request_result, 'not started')
+      force_set_fields(FIELD.last_request_result, 'not started')
     end
   end
 end

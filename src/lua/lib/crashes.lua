@@ -6,15 +6,15 @@
 -- A run with a line in the history has reported its end, was removed by --unlock, or is already counted.
 local function count_crash(holder)
   if not find_line(holder) and not find_line(holder, FIELD.crash_lines) then
-    force_fields(FIELD.crash_lines, add_line(get_field(FIELD.crash_lines), format_line(holder)),
-                 FIELD.crashes_total, digits(crashes_before(holder) + 1))
+    force_set_fields(FIELD.crash_lines, with_line(get_field(FIELD.crash_lines), format_line(holder)),
+                     FIELD.crashes_total, digits(crashes_before(holder) + 1))
   end
 end
 
 local function count_once_crash(holder)
   if get_field(FIELD.once_crashed_holder) ~= holder.text then
-    force_fields(FIELD.once_crashed_holder, holder.text)
-    count(FIELD.once_crashes_total)
+    force_set_fields(FIELD.once_crashed_holder, holder.text)
+    increment(FIELD.once_crashes_total)
   end
 end
 
@@ -23,7 +23,7 @@ local function note_crash(earlier, holder)
   if earlier.token and earlier.fence ~= holder.fence and not find_line(earlier) then
     local line = format_line(earlier)
     count_crash(earlier)
-    force_fields(FIELD.history, add_line(get_field(FIELD.history), line), FIELD.last_crash_line, line)
+    force_set_fields(FIELD.history, with_line(get_field(FIELD.history), line), FIELD.last_crash_line, line)
   end
 end
 

@@ -1,11 +1,14 @@
 -- Parses and writes the history, a list of lines "FENCE:START:DURATION:STATUS:HOST:PROGRAM". DURATION and STATUS are
 -- empty for a run that has not reported its end. ":MARK" may follow; redislock-protocol(7) lists the marks.
 --
--- A list always has 20 lines, of which the first is the oldest, or empty. So adding one does not require counting them.
+-- A list always has the same number of lines, of which the first is the oldest, or empty. So adding one does not
+-- require counting them.
 
--- Adds a line to the end of a list, and removes the line that starts at the position `at`, or else the first one.
-local function add_line(list, line, at)
-  list, at = list ~= '' and list or string.rep('\n', 20), at or 1
+local HISTORY_LINES = 20
+
+-- Returns the list with a line at its end. It lacks the line that starts at the position `at`, or else the first one.
+local function with_line(list, line, at)
+  list, at = list ~= '' and list or string.rep('\n', HISTORY_LINES), at or 1
   local line_end = string.find(list, '\n', at, true) or #list
   return string.sub(list, 1, at - 1) .. string.sub(list, line_end + 1) .. line .. '\n'
 end

@@ -65,7 +65,7 @@ local function find_holder(waiter)
 end
 
 -- Removes the shared and slot holders that have expired, and returns the number of the others.
-local function count_shared_holders()
+local function prune_shared_holders()
   if redis.call('EXISTS', KEYS[4]) == 0 then
     return 0
   end
@@ -73,9 +73,10 @@ local function count_shared_holders()
   return redis.call('ZCARD', KEYS[4]) - (find_pause() and 1 or 0)
 end
 
--- Returns true if the lock can have one more holder. All holders and waiters use the same number of slots.
-local function has_room(waiter)
-  return not read_lock() and (count_shared_holders() < waiter.slots or waiter.mode == 's')
+-- Removes the expired holders, and returns true if the lock can have one more. All holders and waiters use the same
+-- number of slots.
+local function make_room(waiter)
+  return not read_lock() and (prune_shared_holders() < waiter.slots or waiter.mode == 's')
 end
 
 -- Returns the set of the slots that are in use.
@@ -88,7 +89,7 @@ local function used_slots()
 end
 
 -- Returns the lowest slot that is not in use.
-local function free_slot()
+local function lowest_free_slot()
   local used, slot = used_slots(), 1
   while used[slot] do
     slot = slot + 1
@@ -102,9 +103,9 @@ local function next_fence()
 end
 
 -- Returns the holder that a waiter becomes, but does not store it.
-local function make_holder(waiter, kind)
+local function new_holder(waiter, kind)
   return parse_value(format_value({token = waiter.token, fence = next_fence(), kind = kind, start = now(),
-                                   slot = waiter.kind == 'slot' and free_slot(), tail = waiter.tail}))
+                                   slot = waiter.kind == 'slot' and lowest_free_slot(), tail = waiter.tail}))
 end
 
 -- Stores a shared or slot holder. The set must not expire before its last holder.

@@ -1,13 +1,34 @@
--- Answers for ACQUIRE: the key is missing; may its holder still be running?
+-- Finds out for ACQUIRE whether the holder of a missing key may still be running. For each of these reasons, the
+-- request leaves the lock to that holder. The first one that applies counts. lock/missing_holder.c measures the
+-- durations.
+--
+--   reason        evidence                                       duration                    reply
+--   outage        The client has seen an outage, after which     0.4 to 3 s                  MISSING
+--                 holders need a moment to connect again.
+--   known holder  The client has seen the holder. The record     the rest of its lease       HELD, without a value
+--                 shows neither its release nor a later holder.
+--   listening     The last holder has not reported its end, and  up to 2 s                   MISSING
+--                 somebody listens to the holders' channel.
+--   restoring     A shared or slot holder has just restored its  2 s after the last restore  MISSING
+--                 value, and slower ones may follow.
+--   first waiter  The record names a holder that the client has  until that waiter has       HELD, with the value
+--                 not seen. A live waiter ahead may have.        left the queue              from the record
+--
+-- A mark lets a later request recognize the release of the known holder. HELD gives it to the client, which sends it
+-- back as `known_mark`. It is one of these:
+--
+--   a time   last_release_mark when the holder was seen, which any release changes
+--   -1       The holder does not report its end, so only a larger fencing token shows that it has ended.
+--   ""       in HELD: the value is only a vote in a quorum, and does not become the known holder
+--   nil      in a request: the client has not seen a holder, or its lease is over
 
--- Returns the mark with which has_ended recognizes the release of a holder. It is -1 if no release is to be expected,
--- and "" if the value is only a vote in a quorum.
+-- Returns the mark for the reply HELD.
 local function mark_of(holder, in_quorum)
   if in_quorum and holder.token and holder.text ~= get_field(FIELD.current_run) and
       (get_number(FIELD.last_fence) < holder.fence or may_be_older_vote(holder)) then
     return ''
   end
-  return is_exclusive_run(holder) and release_mark() or -1
+  return is_exclusive_run(holder) and last_release_mark() or -1
 end
 
 -- Returns true if the holder with this fencing token and mark has released the lock, or if a later holder or --unlock
@@ -17,9 +38,10 @@ local function has_ended(fence, mark)
   if last_fence > fence or (ended_run().fence or 0) >= fence then
     return true
   elseif last_fence == fence then
-    return current_run().fence ~= fence and release_mark() ~= mark -- a late report of another run changes the mark too
+    -- A late report of another run changes the mark, too.
+    return current_run().fence ~= fence and last_release_mark() ~= mark
   end
-  return mark >= 0 and release_mark() > mark -- old data contains an older mark
+  return mark >= 0 and last_release_mark() > mark -- old data contains an older mark
 end
 
 -- Returns true if the lock has no holders, or will have none after `span`.
@@ -33,24 +55,20 @@ local function may_have_listener(asking)
   return asking.yields_to == 'listening' and ended_run().fence ~= get_number(FIELD.last_fence)
 end
 
--- Returns false if why_holder_may_run cannot find a reason for a lock without waiters.
+-- Returns false if wake_and_look_for_holder cannot find a reason for a lock without waiters.
 local function may_have_missing_holder(asking)
   return asking.head_start > 0 or asking.known_mark or may_have_listener(asking) or holders_are_restoring()
 end
 
--- Wakes the holders of a missing lock. Returns why the request `asking` of `waiter` must leave it to them, or nil:
---   "outage"        The client has seen one, after which holders need a moment to reconnect.
---   "known holder"  The client has seen the holder, whose lease is not over and which has not released the lock.
---   "listening"     A holder is about to restore its key or to stop its job.
---   "restoring"     A shared or slot holder has just restored its value, and slower ones may follow.
---   "first waiter"  The holder has not reported its end. The client has not seen it, but the first waiter may have.
-local function why_holder_may_run(asking, waiter, is_exhausted)
+-- Wakes the holders of a missing lock, and for the last reason the first waiter. Returns the reason from the table
+-- above that applies to the request `asking` of `waiter`, or nil.
+local function wake_and_look_for_holder(asking, waiter, is_exhausted)
   if asking.head_start > 0 and is_missing_within(asking.head_start) then
     return 'outage'
   elseif read_lock() then
     return nil
   end
-  local is_woken = may_have_listener(asking) and count_shared_holders() == 0 and wake_holders()
+  local is_woken = may_have_listener(asking) and prune_shared_holders() == 0 and wake_holders()
   -- A frozen holder stays subscribed. It must not delay a client that has waited out its lease.
   local knows_last_holder = asking.known_fence > 0 and asking.known_fence == get_number(FIELD.last_fence)
   if asking.known_mark and not has_ended(asking.known_fence, asking.known_mark) then
@@ -59,7 +77,7 @@ local function why_holder_may_run(asking, waiter, is_exhausted)
     return nil -- no run can start, and waiters see the pause instead of a holder
   elseif is_woken and not knows_last_holder then
     return 'listening'
-  elseif asking.yields_to ~= '' and holders_are_restoring() and has_room(waiter) then
+  elseif asking.yields_to ~= '' and holders_are_restoring() and make_room(waiter) then
     return 'restoring'
   end
   local fence = current_run().fence

@@ -1,4 +1,4 @@
--- Contains what is needed only because older versions use the same server.
+-- Lets older versions use the same server. Nothing else needs these functions.
 
 -- Returns true for an exclusive holder that renews the lock and reports its end. The lock of --acquire has no such
 -- process, and any program may delete it. Older versions would not accept a KIND for it, so its program shows this.
@@ -8,7 +8,7 @@ end
 
 -- Returns a number that each release changes. Versions before 0.3.0 do not write FIELD.current_run, so the start of the
 -- last run is the only trace that the releases of all versions leave.
-local function release_mark()
+local function last_release_mark()
   return get_number(FIELD.last_run_start)
 end
 
@@ -29,7 +29,7 @@ end
 local function save_older_success()
   if get_field(FIELD.last_run_status) == '0' then
     local ended = get_number(FIELD.last_run_start) + get_number(FIELD.last_run_duration)
-    try_fields(FIELD.last_success_end, digits(math.max(ended, get_number(FIELD.last_success_end))))
+    try_set_fields(FIELD.last_success_end, digits(math.max(ended, get_number(FIELD.last_success_end))))
   end
 end
 

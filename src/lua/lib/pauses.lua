@@ -3,7 +3,7 @@
 local PAUSE_ID_LENGTH = 17 -- with the blank after it
 local PAUSE_IDS_LENGTH = 8 * PAUSE_ID_LENGTH
 
-local function make_pause_id(token)
+local function pause_id_of(token)
   return string.sub(token, 1, PAUSE_ID_LENGTH - 1) .. ' '
 end
 

@@ -1,4 +1,5 @@
--- Reads and writes the record of a lock (KEYS[2]). Only this file contains the stored names of its fields.
+-- Reads and writes the record of a lock (KEYS[2]). Only this file contains the stored names of its fields:
+-- admin/read/record.c gets FIELD.last_fence as LUA_FIELD_LAST_FENCE.
 --
 -- A crash is a run that has not reported its end before its key disappeared. A job of --once is done after a success.
 
@@ -82,33 +83,29 @@ local function keep_record(ttl)
   end
 end
 
-local function update_copy(...)
+-- Writes pairs of a field and a string. As the first write of a script, this fails if the memory is full.
+local function set_fields(...)
+  redis.call('HSET', KEYS[2], ...)
   local words = {...}
   for i = 1, #words, 2 do
     copy[words[i]] = words[i + 1]
   end
-end
-
--- Writes pairs of a field and a string. As the first write of a script, this fails if the memory is full.
-local function set_fields(...)
-  redis.call('HSET', KEYS[2], ...)
-  update_copy(...)
   keep_record(RECORD_TTL)
 end
 
 -- Does the same, also if the memory is full.
-local function force_fields(...)
+local function force_set_fields(...)
   keep_record(RECORD_TTL)
   set_fields(...)
 end
 
 -- Does the same as set_fields, but an error does not end the script.
-local function try_fields(...)
+local function try_set_fields(...)
   pcall(set_fields, ...)
 end
 
 -- Adds 1 to a counter. The user may lack the permission for it, so an error is returned and does not end the script.
-local function count(field)
+local function increment(field)
   local total = redis.pcall('HINCRBY', KEYS[2], field, '1')
   if is_error(total) then
     return total

@@ -6,9 +6,9 @@ local function count_skip(token)
   if string.find(counted, id, 1, true) then
     return nil
   end
-  local failure = count(FIELD.skips_total)
+  local failure = increment(FIELD.skips_total)
   if failure then
     return string.find(failure['err'], 'READONLY', 1, true) and failure
   end
-  try_fields(FIELD.skip_ids, id .. string.sub(counted, 1, 9 * #id))
+  try_set_fields(FIELD.skip_ids, id .. string.sub(counted, 1, 9 * #id))
 end
