@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "lock/keys.h"
 
 static const char *json_separator = ""; /* before the next value */
 
@@ -57,7 +58,8 @@ static void json_bool(const char *key, bool value)
 
 static void json_string(const char *key, const char *value)
 {
-    char storage[4096]; /* a NAME of 512 bytes, each of them \u00NN */
+    char storage[4096];
+    _Static_assert(sizeof(storage) > 6 * (size_t)KEYS_NAME_MAX, "a NAME fits, even as \\u00NN");
     struct text text = TEXT_OVER(storage);
     text_add_json(&text, value);
     json_key(key);

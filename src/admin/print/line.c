@@ -12,9 +12,12 @@
 
 #define WAITERS_SHOWN 10 /* in the text; JSON contains all that are listed */
 
+_Static_assert((2 * HOLDER_FIELD_MAX + 64) * WAITERS_SHOWN < OUTPUT_TEXT_MAX,
+               "the waiters fit into a line, even with the longest hosts and users");
+
 static struct text *empty_line(void)
 {
-    static char storage[OUTPUT_TEXT_MAX]; /* ten waiters with the longest fields fit */
+    static char storage[OUTPUT_TEXT_MAX];
     static struct text line;
     line = TEXT_OVER(storage);
     return &line;
