@@ -1,6 +1,6 @@
 /*
- * Redis Cluster hashes what is between the first '{' and the next '}', so the lock's own key must
- * not contain braces.
+ * Builds the names of a lock's keys. Redis Cluster hashes what is between the first '{' and the next
+ * '}', so the lock's own key must not contain braces.
  */
 #include "lock/keys.h"
 
