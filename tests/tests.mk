@@ -79,7 +79,7 @@ check-quick:
 	@tools/deps check
 	@$(run_tests) JOBS=10 TESTS='$(call named,$(quick)) $(unit_sources)'
 
-check-heavy: ## run the tests in tests/heavy, which need PostgreSQL, etcd, tmux and more
+check-heavy: ## run the tests in tests/heavy, which need PostgreSQL, tmux and more
 	@tools/deps heavy
 	@$(run_tests) TESTS='$(heavy)'
 
