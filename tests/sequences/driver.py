@@ -63,7 +63,10 @@ class Driver:
         reports = self.reports
         others = [reports.listing, reports.status_text, reports.within]
         others.append(reports.status_text if self.model.is_quorum else reports.metrics)
-        return [reports.status_json, others[self.model.clock.steps % len(others)]]
+        chosen = [reports.status_json, others[self.model.clock.steps % len(others)]]
+        if self.model.one_has_missed and not self.model.one_is_down and reports.within not in chosen:
+            chosen.append(reports.within)  # it must combine servers that disagree
+        return chosen
 
     async def _until(self, compare: Callable[[], Awaitable[str | None]]) -> None:
         """Repeats a comparison until the expected events have happened."""

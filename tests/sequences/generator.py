@@ -15,9 +15,10 @@ MOST_UNITS = 8  # of time
 STEPS_PER_UNIT = 3
 HOSTS = ["web-1", "web-10", "db-2.eu-west.example.org", "Anna's laptop"]
 ADMIN = "ops-1.example.org"
-WEIGHTS = {"start": 14, "end_job": 6, "terminate": 1.2, "kill": 1.2, "pause": 0.6, "resume": 2, "unlock": 1.5,
+WEIGHTS = {"start": 14, "end_job": 6, "terminate": 1.2, "kill": 1.2, "pause": 0.8, "resume": 2, "unlock": 1.5,
            "reset": 0.7, "delete_key": 2, "delete_all_keys": 1, "set_foreign_key": 0.5, "switch_one_server": 1.5,
            "renew": 3, "pass_time": 0.7}
+MEETING_FACTOR = 10
 NEED_LISTENERS = ["unlock", "delete_key", "delete_all_keys", "set_foreign_key"]
 
 
@@ -31,6 +32,7 @@ class Generator:
         self.weights = {name: weight * self.random.choice([0.3, 1, 2]) for name, weight in WEIGHTS.items()}
         self.weights["start"] = WEIGHTS["start"]
         self.crontab = self._draw_options()
+        self.runs_before_outage = 0
 
     def steps(self) -> list[Step]:
         steps: list[Step] = []
@@ -42,6 +44,8 @@ class Generator:
                 for step in drawn:
                     step.apply(self.model)
                 steps += drawn
+            if not self.model.one_is_down:
+                self.runs_before_outage = len(self.model.runs)
         return steps
 
     def _are_certain(self, steps: list[Step]) -> bool:
@@ -89,12 +93,37 @@ class Generator:
     def _draw_steps(self) -> list[Step]:
         if self._has_timer(self.model) and self.random.random() < 0.15:
             return [self._wait_for_timer(self.model)]
-        operation = self.random.choices(list(self.weights), list(self.weights.values()))[0]
+        weights = [weight * (MEETING_FACTOR if self._meets_feature(name) else 1)
+                   for name, weight in self.weights.items()]
+        operation = self.random.choices(list(self.weights), weights)[0]
         arguments = self._draw_arguments(operation)
         if arguments is None:
             return []
         waits = operation in NEED_LISTENERS and self.model.has_new_holder
+        waits |= operation == "switch_one_server" and not self.model.one_is_down and bool(self.model.record.success)
         return [Step("pass_time", (self.unit_ms,))] * waits + [Step(operation, arguments)]
+
+    def _meets_feature(self, operation: str) -> bool:
+        """Returns true if the operation would meet another feature. Such states are short, and so easily missed."""
+        model, record = self.model, self.model.record
+        match operation:
+            case "start":
+                return model.has_missing_key or any(holder.run is None for holder in model.holders)
+            case "end_job":
+                return bool(model.paused and model.waiters) or model.one_is_down and record.success is not None
+            case "pause":
+                return bool(model.jobs and model.waiters and not model.paused)
+            case "reset":
+                return bool(model.jobs) and model.one_has_missed and not model.one_is_down
+            case "delete_key":
+                return any(run.options.attempts for run in model.jobs) and not model.outcomes["lock restored"]
+            case "set_foreign_key":
+                return model.is_quorum and not model.one_has_missed and not model.outcomes["another program's key"]
+            case "switch_one_server" if model.one_is_down:
+                return any(run.turn for run in model.runs[self.runs_before_outage:])
+            case "switch_one_server":
+                return not model.holders and record.runs > 0
+        return False
 
     def _draw_arguments(self, operation: str) -> tuple[Any, ...] | None:
         """Returns None if the operation is impossible, and mostly if it would have no effect."""
@@ -104,16 +133,16 @@ class Generator:
             case "start" if len(runs) < 5:
                 return (self._vary_crontab(),)
             case "end_job" if jobs:
-                return choice(jobs), choice([0, 0, 1, 3, 75])
+                return choice(jobs), choice([0, 0, 0, 1, 3, 75])
             case "terminate" | "kill" if runs:
                 return (choice(runs + jobs),)
-            case "pause":
+            case "pause" if not model.paused or anyway:
                 return ADMIN, self._duration()
-            case "resume" if model.paused or anyway:
+            case "resume" if model.paused and not self._has_timer(model) or anyway:
                 return ()
             case "unlock" if model.holders or anyway:
                 return (self.random.random() < 0.25,)
-            case "reset" if model.record.once or anyway:
+            case "reset" if model.record.once or jobs or anyway:
                 return ()
             case "delete_key" if any(one.mode == "exclusive" and not one.is_missing for one in model.holders) or anyway:
                 return ()
@@ -122,7 +151,7 @@ class Generator:
             case "renew" if model.has_missing_key:
                 return ()
             case "set_foreign_key":
-                return (self._duration(),)
+                return (choice([self._duration(), LONG]),)
             case "switch_one_server" if model.is_quorum:
                 return (not model.one_is_down,)
             case "pass_time" if model.waiters or model.record.once or anyway:
@@ -143,7 +172,7 @@ class Generator:
                 "attempts": maybe(0.6, 1, 1, 2, 2, 3)}
         return {
             "kind": self.random.choice([{}, once, once, once, {"shared": True}, slots]),
-            "wait_ms": maybe(0.65, self._duration(), 4 * LONG),
+            "wait_ms": maybe(0.65, self._duration(), 4 * LONG, 4 * LONG),
             "min_hold_ms": maybe(0.25, self._duration()),
             "max_runtime_ms": maybe(0.25, self._duration()),
             "on_lost": maybe(0.4, "warn", "warn", "kill"),
@@ -157,10 +186,13 @@ class Generator:
     def _vary_crontab(self) -> Options:
         other = self._draw_options()
         values = {name: other[name] if self.random.random() < 0.25 else value for name, value in self.crontab.items()}
-        reaches_one = self.model.is_quorum and self.random.random() < 0.25
+        reaches_one = self.model.is_quorum and self.random.random() < (0.5 if self.model.holders else 0.1)
+        is_cut_off = reaches_one or self.random.random() < 0.08
+        if is_cut_off:  # only here does this option have an effect
+            values["on_error"] = self.random.choice([None, "run", "run", "run", "skip", "fail"])
         return Options(self.random.choice(HOSTS), **values.pop("kind"), **values,
                        command=self._maybe(0.08, MISSING_JOB) or JOB, traps_term=self.random.random() < 0.5,
-                       is_cut_off=reaches_one or self.random.random() < 0.08, reaches_one=reaches_one)
+                       is_cut_off=is_cut_off, reaches_one=reaches_one)
 
 
 def _copy(model: Model) -> Model:

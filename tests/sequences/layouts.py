@@ -57,9 +57,11 @@ class Route:
         """Returns the servers that store the key."""
         return [await self._servers.node_of(key)] if self._is_cluster else self._named
 
-    def words(self, without_weak: bool = False) -> list[str]:
+    def words(self, without_weak: bool = False, first: int = 0) -> list[str]:
+        first %= len(self._named)
         return self._urls([self._proxy.route(server) if server is self.weak else server.address
-                           for server in self._named if not (without_weak and server is self.weak)])
+                           for server in self._named[first:] + self._named[:first]
+                           if not (without_weak and server is self.weak)])
 
     def cut_off_words(self, reaches_weak: bool) -> list[str]:
         return self._urls([server.address if reaches_weak and server is self.weak

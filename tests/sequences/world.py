@@ -88,8 +88,8 @@ class World:
         self.is_idle = False
 
     async def ask(self, *words: str, host: str = ADMIN, asks_all: bool = False) -> tuple[int, list[str]]:
-        """Leaves out a server that is down, because the command would wait for it."""
-        servers = self.route.words(without_weak=self.model.one_is_down and not asks_all)
+        """Leaves out a server that is down, because the command would wait for it. The order of the servers varies."""
+        servers = self.route.words(without_weak=self.model.one_is_down and not asks_all, first=self.model.clock.steps)
         with contextlib.closing(Run(self._words([*servers, *words]), self._environment(host), None)) as run:
             return await run.finish(), run.lines
 
