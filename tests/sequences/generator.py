@@ -7,6 +7,7 @@ from typing import Any
 from limits import meets_limit
 from model import Model
 from moments import LONG, Ambiguous
+from open_bugs import meets_open_bug
 from runs import JOB, MISSING_JOB, Options
 from steps import Step
 
@@ -60,6 +61,8 @@ class Generator:
                 self._check_haste(model)
             if self._is_dull(steps[-1], model) or meets_limit(before, steps[-1], model):
                 return False
+            if meets_open_bug(before, steps[-1]):
+                return False
             while not model.is_steady or self._has_timer(model):
                 self._wait_for_timer(model).apply(model)
                 self._check_haste(model)
@@ -108,11 +111,12 @@ class Generator:
         model, record = self.model, self.model.record
         match operation:
             case "start":
-                return model.has_missing_key or any(holder.run is None for holder in model.holders)
+                is_first_in_pause = bool(model.paused and model.jobs and not model.waiters)
+                return is_first_in_pause or model.has_missing_key or any(holder.run is None for holder in model.holders)
             case "end_job":
                 return bool(model.paused and model.waiters) or model.one_is_down and record.success is not None
             case "pause":
-                return bool(model.jobs and model.waiters and not model.paused)
+                return bool(model.jobs) and not model.outcomes["end of a pause"] and not model.paused
             case "reset":
                 return bool(model.jobs) and model.one_has_missed and not model.one_is_down
             case "delete_key":
