@@ -61,7 +61,7 @@ class Generator:
                 self._check_haste(model)
             if self._is_dull(steps[-1], model) or meets_limit(before, steps[-1], model):
                 return False
-            if meets_open_bug(before, steps[-1]):
+            if meets_open_bug(before, steps[-1], model):
                 return False
             while not model.is_steady or self._has_timer(model):
                 self._wait_for_timer(model).apply(model)

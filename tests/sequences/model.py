@@ -149,6 +149,8 @@ class Model:
             first = success.run.options if success and success.run else options
             is_other_job = first.once_ms != options.once_ms or (
                 first.host == options.host and first.command != options.command)
+            if is_other_job and self.one_has_missed and not self.one_is_down:
+                raise Ambiguous  # this server may answer with an earlier success, which causes no warning
             self._exit(run, 0, "done" if run.requested == self.now else "done after a wait", message=is_other_job)
         elif options.attempts and self.record.attempts_of(run, self.clock) >= options.attempts and not any(
                 holder.run and holder.run.options.once_ms and not holder.is_residue for holder in self.holders):
