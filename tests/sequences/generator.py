@@ -7,7 +7,6 @@ from typing import Any
 from limits import meets_limit
 from model import Model
 from moments import LONG, Ambiguous
-from open_bugs import meets_open_bug
 from runs import JOB, MISSING_JOB, Options
 from steps import Step
 
@@ -60,8 +59,6 @@ class Generator:
                 step.apply(model)
                 self._check_haste(model)
             if self._is_dull(steps[-1], model) or meets_limit(before, steps[-1], model):
-                return False
-            if meets_open_bug(before, steps[-1], model):
                 return False
             while not model.is_steady or self._has_timer(model):
                 self._wait_for_timer(model).apply(model)

@@ -64,6 +64,10 @@ class Model:
         return any(holder.is_missing for holder in self.holders)
 
     @property
+    def has_foreign_key(self) -> bool:
+        return any(holder.run is None for holder in self.holders)
+
+    @property
     def has_new_holder(self) -> bool:
         """In its first second, a holder cannot be woken."""
         return any(run.turn and self._after_start(run, self.clock.unit_ms).ms > self.now.ms for run in self.jobs)
@@ -295,6 +299,8 @@ class Model:
         for holder in [holder for holder in self.holders if holder.mode == "exclusive"]:
             if holder.run and (holder.until or holder.run.options.on_lost == "warn" or self.waiters):
                 raise Ambiguous  # the results depend on the time of the next request
+            if holder.run and self.clock.has_reached(self._after_start(holder.run, holder.run.options.ttl_ms), self.now):
+                raise Ambiguous  # the server cannot see that the key has not expired, and may count a missing report
             self.holders.remove(holder)
             if holder.run:
                 self._lose(holder.run)
