@@ -45,7 +45,7 @@ class Driver:
     async def _play(self, step: Step) -> None:
         self.stopwatch.begin_step()
         try:
-            seconds = step.arguments[0] / 1000 if step.operation == "pass_time" else 0
+            seconds = step.arguments[-1] / 1000 if step.operation in ("pass_time", "cut_off") else 0
             await asyncio.wait_for(getattr(self.world, step.operation)(*step.arguments), seconds + 2 * PATIENCE_S)
         except TimeoutError:
             raise Difference("the operation does not end, or a holder does not listen") from None
@@ -64,9 +64,9 @@ class Driver:
         others = [reports.listing, reports.status_text, reports.within]
         others.append(reports.status_text if self.model.is_quorum else reports.metrics)
         chosen = [reports.status_json, others[self.model.clock.steps % len(others)]]
-        if self.model.one_has_missed and not self.model.one_is_down and reports.within not in chosen:
-            chosen.append(reports.within)  # it must combine servers that disagree
-        return chosen
+        if self.model.one_has_missed:  # these must combine servers that disagree
+            chosen += [reports.within, reports.refused_reset]
+        return list(dict.fromkeys(chosen))
 
     async def _until(self, compare: Callable[[], Awaitable[str | None]]) -> None:
         """Repeats a comparison until the expected events have happened."""
@@ -103,6 +103,8 @@ class Driver:
         who, has_ended = f"run {run.number}", "closed" in real.events and real.process.ended.is_set()
         if "lost" in real.events and not run.has_lost and run.options.ttl_ms < LONG:
             raise TooSlow(f"{who} has lost its lock")
+        if "unavailable" in real.events and run.options.timeout_ms and not run.is_dead_in_queue:
+            raise TooSlow(f"{who} has not reached the servers in time")
         if run.status is None and not self.model.is_steady:  # the next timer may already have changed its state
             return None if {"job", "waiting", "closed"} & set(real.events) else f"{who} has not begun"
         if "job" in real.events and not run.has_job:

@@ -11,14 +11,18 @@ from runs import JOB, MISSING_JOB, Options
 from steps import Step
 
 MOST_STEPS = 30
-MOST_UNITS = 8  # of time
+MOST_UNITS = 9  # of time
 STEPS_PER_UNIT = 3
 HOSTS = ["web-1", "web-10", "db-2.eu-west.example.org", "Anna's laptop"]
 ADMIN = "ops-1.example.org"
-WEIGHTS = {"start": 14, "end_job": 6, "terminate": 1.2, "kill": 1.2, "pause": 0.8, "resume": 2, "unlock": 1.5,
-           "reset": 0.7, "delete_key": 2, "delete_all_keys": 1, "set_foreign_key": 0.5, "switch_one_server": 1.5,
+WEIGHTS = {"start": 10, "end_job": 8, "terminate": 1, "kill": 1, "cut_off": 2, "pause": 2, "resume": 2, "unlock": 1.5,
+           "reset": 2, "delete_key": 2.5, "delete_all_keys": 1, "set_foreign_key": 1.2, "switch_one_server": 3,
            "renew": 3, "pass_time": 0.7}
-MEETING_FACTOR = 10
+# The phases of a sequence, with the operations that each one prefers.
+RUNS = ["start", "end_job", "terminate", "kill", "cut_off"]
+DISTURBANCES = ["pause", "unlock", "delete_key", "delete_all_keys", "set_foreign_key"]
+RECOVERIES = ["resume", "unlock", "renew", "delete_key"]
+PREFERENCE = 10
 NEED_LISTENERS = ["unlock", "delete_key", "delete_all_keys", "set_foreign_key"]
 
 
@@ -32,7 +36,8 @@ class Generator:
         self.weights = {name: weight * self.random.choice([0.3, 1, 2]) for name, weight in WEIGHTS.items()}
         self.weights["start"] = WEIGHTS["start"]
         self.crontab = self._draw_options()
-        self.runs_before_outage = 0
+        self.phase_length = self.random.choice([1, 2, 3, 3])
+        self.steps_in_phase = 0
 
     def steps(self) -> list[Step]:
         steps: list[Step] = []
@@ -41,11 +46,11 @@ class Generator:
                 break
             drawn = self._draw_steps() if self.model.is_steady else [self._wait_for_timer(self.model)]
             if drawn and self._are_certain(drawn):
+                was_disturbed = self.model.is_disturbed
                 for step in drawn:
                     step.apply(self.model)
                 steps += drawn
-            if not self.model.one_is_down:
-                self.runs_before_outage = len(self.model.runs)
+                self.steps_in_phase = self.steps_in_phase + 1 if self.model.is_disturbed == was_disturbed else 0
         return steps
 
     def _are_certain(self, steps: list[Step]) -> bool:
@@ -91,10 +96,10 @@ class Generator:
         return Step("pass_time", (model.timers()[0][0].ms - model.now.ms,))
 
     def _draw_steps(self) -> list[Step]:
-        if self._has_timer(self.model) and self.random.random() < 0.15:
+        preferred = self._preferred_operations()
+        if self._has_timer(self.model) and self.random.random() < (0.5 if preferred is RECOVERIES else 0.05):
             return [self._wait_for_timer(self.model)]
-        weights = [weight * (MEETING_FACTOR if self._meets_feature(name) else 1)
-                   for name, weight in self.weights.items()]
+        weights = [weight * (PREFERENCE if name in preferred else 1) for name, weight in self.weights.items()]
         operation = self.random.choices(list(self.weights), weights)[0]
         arguments = self._draw_arguments(operation)
         if arguments is None:
@@ -103,28 +108,15 @@ class Generator:
         waits |= operation == "switch_one_server" and not self.model.one_is_down and bool(self.model.record.success)
         return [Step("pass_time", (self.unit_ms,))] * waits + [Step(operation, arguments)]
 
-    def _meets_feature(self, operation: str) -> bool:
-        """Returns true if the operation would meet another feature. Such states are short, and so easily missed."""
-        model, record = self.model, self.model.record
-        match operation:
-            case "start":
-                is_first_in_pause = bool(model.paused and model.jobs and not model.waiters)
-                return is_first_in_pause or model.has_missing_key or any(holder.run is None for holder in model.holders)
-            case "end_job":
-                return bool(model.paused and model.waiters) or model.one_is_down and record.success is not None
-            case "pause":
-                return bool(model.jobs) and not model.outcomes["end of a pause"] and not model.paused
-            case "reset":
-                return bool(model.jobs) and model.one_has_missed and not model.one_is_down
-            case "delete_key":
-                return any(run.options.attempts for run in model.jobs) and not model.outcomes["lock restored"]
-            case "set_foreign_key":
-                return model.is_quorum and not model.one_has_missed and not model.outcomes["another program's key"]
-            case "switch_one_server" if model.one_is_down:
-                return any(run.turn for run in model.runs[self.runs_before_outage:])
-            case "switch_one_server":
-                return not model.holders and record.runs > 0
-        return False
+    def _preferred_operations(self) -> list[str]:
+        """Fills the lock with runs, disturbs it, lets runs start and end in this state, and ends the disturbance."""
+        model = self.model
+        if model.is_disturbed:
+            return RUNS if self.steps_in_phase < self.phase_length else RECOVERIES
+        if not model.jobs:
+            may_fail = model.record.runs > 0 and not model.one_is_down  # the server keeps the record of these runs
+            return [*RUNS, "set_foreign_key", *["switch_one_server"] * may_fail]
+        return DISTURBANCES if self.steps_in_phase >= self.phase_length else RUNS
 
     def _draw_arguments(self, operation: str) -> tuple[Any, ...] | None:
         """Returns None if the operation is impossible, and mostly if it would have no effect."""
@@ -137,6 +129,8 @@ class Generator:
                 return choice(jobs), choice([0, 0, 0, 1, 3, 75])
             case "terminate" | "kill" if runs:
                 return (choice(runs + jobs),)
+            case "cut_off":
+                return next(((run.number, self.unit_ms) for run in model.waiters if run.options.timeout_ms), None)
             case "pause" if not model.paused or anyway:
                 return ADMIN, self._duration()
             case "resume" if model.paused and not self._has_timer(model) or anyway:
@@ -186,14 +180,22 @@ class Generator:
 
     def _vary_crontab(self) -> Options:
         other = self._draw_options()
-        values = {name: other[name] if self.random.random() < 0.25 else value for name, value in self.crontab.items()}
+        values = {name: other[name] if self.random.random() < 0.15 else value for name, value in self.crontab.items()}
         reaches_one = self.model.is_quorum and self.random.random() < (0.5 if self.model.holders else 0.1)
         is_cut_off = reaches_one or self.random.random() < 0.08
-        if is_cut_off:  # only here does this option have an effect
+        may_be_cut_off = not is_cut_off and self._can_be_cut_off(values) and self.random.random() < 0.15
+        if is_cut_off or may_be_cut_off:  # only here does this option have an effect
             values["on_error"] = self.random.choice([None, "run", "run", "run", "skip", "fail"])
         return Options(self.random.choice(HOSTS), **values.pop("kind"), **values,
                        command=self._maybe(0.08, MISSING_JOB) or JOB, traps_term=self.random.random() < 0.5,
-                       is_cut_off=is_cut_off, reaches_one=reaches_one)
+                       is_cut_off=is_cut_off, reaches_one=reaches_one,
+                       timeout_ms=self.unit_ms if may_be_cut_off else None)
+
+    def _can_be_cut_off(self, values: dict[str, Any]) -> bool:
+        """Such a waiter needs the proxy of the sequence for itself. A quorum uses it for its weak server."""
+        model = self.model
+        is_in_use = model.is_quorum or any(run.options.timeout_ms for run in model.jobs + model.waiters)
+        return bool(values["wait_ms"] and model.holders) and not is_in_use
 
 
 def _copy(model: Model) -> Model:

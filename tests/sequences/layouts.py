@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import math
+from collections import deque
 from pathlib import Path
 
 from program import Program
@@ -14,7 +15,8 @@ LAYOUTS = ["one", "quorum", "cluster"]
 MANY_CLIENTS = ["maxclients 2000"]
 CLUSTER_SLOTS = ["0 5460", "5461 10922", "10923 16383"]
 NOWHERE = "127.100."  # instead of NETWORK; nothing listens there
-_networks = itertools.cycle(f"127.{number}." for number in range(104, 255))
+MOST_ROUTES = 150
+_free_networks = deque(f"127.{104 + number}." for number in range(MOST_ROUTES))
 
 
 class Servers:
@@ -42,7 +44,7 @@ class Servers:
 
 
 class Route:
-    """How the runs of one sequence reach their servers. One server of a quorum is behind a proxy."""
+    """How the runs of one sequence reach their servers. A proxy cuts off one server of a quorum, or else one run."""
 
     def __init__(self, program: Program, layout: str, servers: Servers, position: int) -> None:
         self._is_cluster = layout == "cluster"
@@ -51,17 +53,24 @@ class Route:
                        "cluster": [servers.nodes[position]]}[layout]
         self.weak = self._named[position] if layout == "quorum" else None
         self._proxy = Proxy(program, lambda request: request.forward())
-        self._proxy.network = next(_networks) if self.weak else ""
+        self._proxy.network = _free_networks.popleft()
 
     async def homes(self, key: str) -> list[Server]:
         """Returns the servers that store the key."""
         return [await self._servers.node_of(key)] if self._is_cluster else self._named
 
-    def words(self, without_weak: bool = False, first: int = 0) -> list[str]:
-        first %= len(self._named)
+    def words(self, without_weak: bool = False) -> list[str]:
         return self._urls([self._proxy.route(server) if server is self.weak else server.address
-                           for server in self._named[first:] + self._named[:first]
-                           if not (without_weak and server is self.weak)])
+                           for server in self._named if not (without_weak and server is self.weak)])
+
+    def direct_words(self, first: int) -> list[str]:
+        first %= len(self._named)
+        return self._urls([server.address for server in self._named[first:] + self._named[:first]])
+
+    def proxy_words(self) -> list[str]:
+        for node in self._servers.nodes if self._is_cluster else []:
+            self._proxy.route(node)  # for redirects
+        return self._urls([self._proxy.route(server) for server in self._named])
 
     def cut_off_words(self, reaches_weak: bool) -> list[str]:
         return self._urls([server.address if reaches_weak and server is self.weak
@@ -70,10 +79,11 @@ class Route:
     def _urls(self, addresses: list[str]) -> list[str]:
         return [f"--url=redis{'+cluster' * self._is_cluster}://{address}:{PORT}" for address in addresses]
 
-    def switch_weak(self, is_down: bool) -> None:
+    def switch_proxy(self, is_down: bool) -> None:
         self._proxy.outage = Period(math.inf if is_down else 0)
         if is_down:
             self._proxy.reset_links()
 
     def close(self) -> None:
         self._proxy.close()
+        _free_networks.append(self._proxy.network)

@@ -20,6 +20,7 @@ def meets_limit(before: Model, step: Step, after: Model) -> bool:
             before.now.ms - start.ms < NEW_LOCK_MS for start in starts)
     # The first waiter asks every second only if it was already the first when it saw another program's key.
     if not after.is_quorum and after.has_foreign_key and before.waiters and after.waiters:
-        return not before.has_foreign_key or before.waiters[0].number != after.waiters[0].number
-    # If the first waiter is killed and the second could start, the second notices this only after up to 20 s.
-    return step.operation == "kill" and len(after.waiters) < len(before.waiters) - 1
+        if not before.has_foreign_key or before.waiters[0].number != after.waiters[0].number:
+            return True
+    # If the first waiter disappears and the second could start, the second notices this only after up to 20 s.
+    return step.operation in ("kill", "cut_off") and len(after.waiters) < len(before.waiters) - 1

@@ -19,7 +19,6 @@ class Holder:
     until: Moment | None = None  # None while the lock is renewed
     is_residue: bool = False
     is_missing: bool = False  # its key was deleted, and it may not have restored it yet
-    has_record: bool = True  # false after all keys were deleted
 
     @property
     def mode(self) -> str:
@@ -68,6 +67,10 @@ class Model:
         return any(holder.run is None for holder in self.holders)
 
     @property
+    def is_disturbed(self) -> bool:
+        return self.paused is not None or self.has_missing_key or self.has_foreign_key
+
+    @property
     def has_new_holder(self) -> bool:
         """In its first second, a holder cannot be woken."""
         return any(run.turn and self._after_start(run, self.clock.unit_ms).ms > self.now.ms for run in self.jobs)
@@ -91,7 +94,7 @@ class Model:
         if not ahead:  # otherwise the new run leaves the decision to the waiters
             self.renew()
         if has_other_slots:
-            if not all(holder.has_record for holder in self.holders):
+            if not all(user.has_record for user in users):
                 raise Ambiguous  # the number of slots was in the record
             self._exit(run, OTHER_SLOTS, "other slots", message=True)
         elif self._has_room(run) and (self.is_quorum or not ahead):
@@ -117,12 +120,21 @@ class Model:
     def kill(self, number: int) -> None:
         run = self.runs[number]
         run.may_warn |= run.is_running  # the watchdog process
-        run.was_killed_in_queue = run.is_waiting
+        run.is_dead_in_queue = run.is_waiting
         if holder := self._holder_of(run):
             self._need_keys()
             lease = self.now.plus(run.options.ttl_ms, early_ms=run.options.ttl_ms // 3)
             holder.until = _latest(lease, self._after_start(run, run.options.min_hold_ms))
         self._exit(run, KILLED, "KILL to a waiter" if run.is_waiting else "KILL to a job")
+
+    def cut_off(self, number: int, ms: int) -> None:
+        """A waiter cannot reach the servers for `ms`, its --connect-timeout. It has seen that the lock is held."""
+        self._need_keys()
+        self._need_time(4 * self.clock.unit_ms)
+        self.pass_time(ms)
+        run = self.runs[number]
+        run.is_dead_in_queue = True
+        self._exit(run, 0 if run.options.on_error == "skip" else UNAVAILABLE, "waiter without a server", message=True)
 
     def _start_without_server(self, run: Run) -> None:
         run.messages.append("no server")
@@ -138,9 +150,9 @@ class Model:
     def _ask_one_server(self, run: Run) -> bool:
         """Returns true if this server answers that the lock is held."""
         self._need_keys()
-        if self.one_has_missed or run.options.attempts or self.record.is_done(run, self.clock) or any(
-                moment.ms < self.now.ms + 4 * self.clock.unit_ms for moment, _ in self.timers()):
-            raise Ambiguous  # this run waits for the other servers
+        self._need_time(4 * self.clock.unit_ms)  # this run waits for the other servers
+        if self.one_has_missed or run.options.attempts or self.record.is_done(run, self.clock):
+            raise Ambiguous
         self.outcomes["only one server answers"] += 1
         return not self._has_room(run)
 
@@ -240,6 +252,7 @@ class Model:
     def pause(self, host: str, ms: int) -> None:
         self._need_keys()
         self.admin_status = 0
+        self.outcomes["--pause"] += 1
         self.paused = Pause(host, self.now, self.now.plus(ms))
 
     def resume(self) -> None:
@@ -284,13 +297,28 @@ class Model:
         self._delete([holder for holder in self.holders if holder.mode == "exclusive"])
 
     def delete_all_keys(self) -> None:
-        if self.waiters or any(run.has_lost for run in self.jobs):
+        """The next request of each waiter is due afterwards."""
+        if any(run.has_lost for run in self.jobs):
             raise Ambiguous
         self._delete(list(self.holders))
-        self.outcomes["all keys deleted"] += 1
-        for holder in self.holders:
-            holder.has_record = False
-        self.paused, self.record = None, Record()
+        self.outcomes["all keys deleted" + " during a wait" * bool(self.waiters)] += 1
+        for run in self.runs:
+            run.has_record = False
+        pause, self.paused, self.record = self.paused, None, Record()
+        if self.waiters:
+            self._return_to_queue(pause)
+
+    def _return_to_queue(self, lost_pause: Pause | None) -> None:
+        """The waiters wake the holders, and keep their positions."""
+        if self.is_quorum or not self.holders:
+            raise Ambiguous  # a waiter may ask at any time, or wait for a holder whose end it has not seen
+        self.renew()
+        for run in self.waiters:
+            if self._has_room(run) and len(self.waiters) > 1:
+                raise Ambiguous  # it may return before the others
+            run.may_warn |= self.outcomes["--pause"] > 0  # it may have seen this pause, but not its end
+            if lost_pause and run.requested.step > lost_pause.start.step:
+                run.messages.append("lost pause")
 
     def set_foreign_key(self, ms: int) -> None:
         """Another program overwrites the key, and the holder's next renewal is due."""
@@ -299,7 +327,7 @@ class Model:
         for holder in [holder for holder in self.holders if holder.mode == "exclusive"]:
             if holder.run and (holder.until or holder.run.options.on_lost == "warn" or self.waiters):
                 raise Ambiguous  # the results depend on the time of the next request
-            if holder.run and self.clock.has_reached(self._after_start(holder.run, holder.run.options.ttl_ms), self.now):
+            if (run := holder.run) and self.clock.has_reached(self._after_start(run, run.options.ttl_ms), self.now):
                 raise Ambiguous  # the server cannot see that the key has not expired, and may count a missing report
             self.holders.remove(holder)
             if holder.run:
@@ -334,6 +362,10 @@ class Model:
 
     def _need_keys(self) -> None:
         if self.has_missing_key:
+            raise Ambiguous
+
+    def _need_time(self, ms: int) -> None:
+        if any(moment.ms < self.now.ms + ms for moment, _ in self.timers()):
             raise Ambiguous
 
     def _need_listeners(self) -> None:

@@ -8,8 +8,8 @@ OUTCOMES = [
     "success", "failure", "success that does not count", "missing command", "--max-runtime",
     "TERM to a job", "TERM to a waiter", "KILL to a job", "KILL to a waiter",
     "no server", "skipped without a server", "job without a server", "one server is back",
-    "only one server answers",
+    "only one server answers", "waiter without a server",
     "lock restored", "job stopped without its lock", "job continues without its lock",
-    "all keys deleted", "another program's key",
-    "--resume", "--unlock", "--reset", "end of a pause", "end of a delay", "end of a crashed lease",
+    "all keys deleted", "all keys deleted during a wait", "another program's key",
+    "--pause", "--resume", "--unlock", "--reset", "end of a pause", "end of a delay", "end of a crashed lease",
 ]

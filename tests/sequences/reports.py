@@ -35,9 +35,9 @@ class Reports:
             return "JSON", lines
         if self.model.is_quorum:
             locks = [server["locks"][0] for server in locks]
-        killed = [self._process(run)["pid"] for run in self.model.runs if run.was_killed_in_queue]
+        dead = [self._process(run)["pid"] for run in self.model.runs if run.is_dead_in_queue]
         for lock in locks:
-            lock["waiters"] = [waiter for waiter in lock["waiters"] if waiter["pid"] not in killed]
+            lock["waiters"] = [waiter for waiter in lock["waiters"] if waiter["pid"] not in dead]
         slots = [holder["slot"] for holder in locks[0]["holders"] if holder.get("slot")]
         return ({"exit status": HELD * self._is_held, "locks": OneOf(self._lock()),
                  "slots": sorted(set(slots))},
@@ -85,6 +85,13 @@ class Reports:
         return ({"exit status": Between(expected, 2) if is_late else expected, "marked": is_marked},
                 {"exit status": status, "marked": "marked as done by hand" in "".join(lines)})
 
+    async def refused_reset(self) -> Pair:
+        """While a job runs, --reset changes nothing. So it can be used like a report."""
+        if not any(holder.run and holder.until is None for holder in self.model.holders):
+            return ANY, None
+        status, _ = await self.world.ask("--reset", self.world.name)
+        return {"exit status": HELD}, {"exit status": status}
+
     async def metrics(self) -> Pair:
         status, lines = await self.world.ask("--list", "--metrics", self.world.name + "*")
         sample = re.compile(rf'redislock_(\w+){{name="{re.escape(self.world.name)}"}} (.*)')
@@ -112,7 +119,7 @@ class Reports:
 
     @property
     def _waiting(self) -> Between:
-        return Between(len(self._queue), len(self._queue) + sum(run.was_killed_in_queue for run in self.model.runs))
+        return Between(len(self._queue), len(self._queue) + sum(run.is_dead_in_queue for run in self.model.runs))
 
     @property
     def _skips(self) -> Between:

@@ -7,7 +7,8 @@ from moments import LONG, Moment
 JOB, MISSING_JOB = "report.sh", "no-such-report"
 FLAGS = {"once_ms": "--once", "attempts": "--attempts", "wait_ms": "-w", "shared": "-s", "slots": "-S",
          "min_hold_ms": "--min-hold", "max_runtime_ms": "--max-runtime", "on_lost": "--on-lost",
-         "on_error": "--on-error", "jitter_ms": "--jitter", "conflict_status": "-E", "quiet": "-q", "ttl_ms": "-t"}
+         "on_error": "--on-error", "jitter_ms": "--jitter", "conflict_status": "-E", "quiet": "-q", "ttl_ms": "-t",
+         "timeout_ms": "--connect-timeout"}
 
 
 @dataclass(frozen=True)
@@ -28,6 +29,7 @@ class Options:
     conflict_status: int | None = None
     quiet: bool | None = None
     ttl_ms: int = LONG
+    timeout_ms: int | None = None  # only such a run can be cut off while it waits
     command: str = JOB
     traps_term: bool = False  # the job answers TERM with status 0
     is_cut_off: bool = False  # the run cannot reach the servers
@@ -64,10 +66,11 @@ class Run:
     turn: int = 0  # 1 for the first run that has acquired the lock, and so on
     attempt: tuple[int, Moment | None] | None = None  # its number, and the first request of its scheduled time
     has_lost: bool = False
+    has_record: bool = True  # false after all keys were deleted
     beside: set[int] = field(default_factory=set)  # the jobs that may run at the same time
     messages: list[str] = field(default_factory=list)  # its reasons to write to stderr
     may_warn: bool = False
-    was_killed_in_queue: bool = False  # it counts as alive for up to 30 s, but delays nobody
+    is_dead_in_queue: bool = False  # it counts as alive for up to 30 s, but delays nobody
 
     @property
     def is_waiting(self) -> bool:

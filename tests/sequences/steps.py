@@ -10,6 +10,7 @@ WORDS = {
     "end_job": "the job of run {} ends with status {}",
     "terminate": "run {} gets TERM",
     "kill": "run {} gets KILL",
+    "cut_off": "run {} cannot reach the servers for {} ms",
     "pause": "'{}' enters --pause {}ms",
     "resume": "--resume",
     "unlock": "--unlock --force; with --done: {}",

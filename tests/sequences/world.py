@@ -33,6 +33,9 @@ class World:
         if options.is_cut_off:
             timeout_ms = self.model.clock.unit_ms if options.reaches_one else 100
             servers = [*self.route.cut_off_words(options.reaches_one), "--connect-timeout", f"{timeout_ms}ms"]
+        elif options.timeout_ms:
+            self.route.switch_proxy(is_down=False)
+            servers = self.route.proxy_words()
         words = [*servers, *options.words(), self.name]
         self.runs.append(Run(self._words(words), self._environment(options.host), self._on_job,
                              ("--", *command, *["trap"] * options.traps_term)))
@@ -46,6 +49,10 @@ class World:
     async def kill(self, number: int) -> None:
         self.runs[number].process.send(signal.SIGKILL)
 
+    async def cut_off(self, _number: int, ms: int) -> None:
+        self.route.switch_proxy(is_down=True)
+        await self.pass_time(ms)
+
     async def pause(self, host: str, ms: int) -> None:
         await self._administer("--pause", f"{ms}ms", host=host)
 
@@ -58,7 +65,8 @@ class World:
 
     async def reset(self) -> None:
         if self.model.one_is_down:
-            self.admin_status, _ = await self.ask("--connect-timeout", "100ms", "--reset", self.name, asks_all=True)
+            words = [*self.route.words(), "--connect-timeout", "100ms", "--reset", self.name]
+            self.admin_status, _ = await self._call(words, ADMIN)
         else:
             await self._administer("--reset")
 
@@ -68,7 +76,11 @@ class World:
 
     async def delete_all_keys(self) -> None:
         await self._until_holders_listen()
+        queue = f"lock:{{{self._key}}}:queue"
+        entries = await (await self._homes())[0].ask("ZRANGE", queue.encode(), b"0", b"-1")
         await self._ask_servers("DEL", self._key, *(f"lock:{{{self._key}}}:{key}" for key in OTHER_KEYS))
+        for entry in entries:  # this message causes the request that would otherwise follow within 20 s
+            await self._ask_servers("PUBLISH", f"{queue}:{entry.split(':')[2]}", "go")
 
     async def set_foreign_key(self, ms: int) -> None:
         await self._until_holders_listen()
@@ -80,18 +92,16 @@ class World:
         await self._ask_servers("PUBLISH", self._channel, "renew")
 
     async def switch_one_server(self, is_down: bool) -> None:
-        self.route.switch_weak(is_down)
+        self.route.switch_proxy(is_down)
 
     async def pass_time(self, ms: int) -> None:
         self.is_idle = True
         await asyncio.sleep(ms / 1000)
         self.is_idle = False
 
-    async def ask(self, *words: str, host: str = ADMIN, asks_all: bool = False) -> tuple[int, list[str]]:
-        """Leaves out a server that is down, because the command would wait for it. The order of the servers varies."""
-        servers = self.route.words(without_weak=self.model.one_is_down and not asks_all, first=self.model.clock.steps)
-        with contextlib.closing(Run(self._words([*servers, *words]), self._environment(host), None)) as run:
-            return await run.finish(), run.lines
+    async def ask(self, *words: str) -> tuple[int, list[str]]:
+        """Also reaches a server that is down for the runs, and so has old data. The order of the servers varies."""
+        return await self._call([*self.route.direct_words(first=self.model.clock.steps), *words], ADMIN)
 
     async def close(self) -> None:
         for run in self.runs:
@@ -101,7 +111,13 @@ class World:
         self.route.close()
 
     async def _administer(self, *words: str, host: str = ADMIN) -> None:
-        self.admin_status, _ = await self.ask(*words, self.name, host=host)
+        """Leaves out a server that is down, because the command would wait for it."""
+        servers = self.route.words(without_weak=self.model.one_is_down)
+        self.admin_status, _ = await self._call([*servers, *words, self.name], host)
+
+    async def _call(self, words: list[str], host: str) -> tuple[int, list[str]]:
+        with contextlib.closing(Run(self._words(words), self._environment(host), None)) as run:
+            return await run.finish(), run.lines
 
     def _words(self, words: list[str]) -> list[str]:
         return [str(self.program.path), "--user", USER, *words]
