@@ -438,12 +438,15 @@ class Model:
     def _serve_waiters(self) -> None:
         """Gives the lock to the waiters in their order. A quorum has no order."""
         while True:
+            exhausted = self.outcomes["no attempt left"]
             waiters = [run for run in self.waiters if not self._ends_without_job(run)]
             ready = [run for run in (waiters if self.is_quorum else waiters[:1]) if self._has_room(run)]
             if not ready:
                 return
             if len(ready) > 1:
                 raise Ambiguous
+            if ready[0].options.once_ms and self.outcomes["no attempt left"] > exhausted:
+                raise Ambiguous  # a waiter that sees this new attempt waits for its result
             self._acquire(ready[0])
 
 
