@@ -45,7 +45,7 @@ class Driver:
     async def _play(self, step: Step) -> None:
         self.stopwatch.begin_step()
         try:
-            seconds = step.arguments[-1] / 1000 if step.operation in ("pass_time", "cut_off") else 0
+            seconds = (step.arguments[0] if step.operation == "pass_time" else self.model.clock.unit_ms) / 1000
             await asyncio.wait_for(getattr(self.world, step.operation)(*step.arguments), seconds + 2 * PATIENCE_S)
         except TimeoutError:
             raise Difference("the operation does not end, or a holder does not listen") from None

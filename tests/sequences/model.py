@@ -153,6 +153,8 @@ class Model:
         self._need_time(4 * self.clock.unit_ms)  # this run waits for the other servers
         if self.one_has_missed or run.options.attempts or self.record.is_done(run, self.clock):
             raise Ambiguous
+        if (run.options.max_runtime_ms or LONG) < LONG:
+            raise Ambiguous  # it counts from the end of this wait
         self.outcomes["only one server answers"] += 1
         return not self._has_room(run)
 

@@ -39,6 +39,8 @@ class World:
         words = [*servers, *options.words(), self.name]
         self.runs.append(Run(self._words(words), self._environment(options.host), self._on_job,
                              ("--", *command, *["trap"] * options.traps_term)))
+        if options.reaches_one:
+            await self.pass_time(self.model.clock.unit_ms)  # its --connect-timeout
 
     async def end_job(self, number: int, status: int) -> None:
         self.runs[number].end_job(status)
