@@ -58,7 +58,7 @@ memory_holding() {
     hold "$1" "redis://127.0.0.1:$port"
     peak=$(status_kb "$holder" VmHWM)
     row "$2, holding" "$peak" "$(status_kb "$holder" VmRSS)" - "$(private_kb "$holder")"
-    row "$2, its guard" "$(status_kb "$guard" VmHWM)" "$(status_kb "$guard" VmRSS)" - \
+    row "$2, watchdog" "$(status_kb "$guard" VmHWM)" "$(status_kb "$guard" VmRSS)" - \
         "$(private_kb "$guard")"
     hold_end
 }
@@ -116,7 +116,7 @@ wire() {
 
 section_roundtrips() {
     local answers received sent server
-    head_row "roundtrips: of a whole cycle, as the server counts them, scripts already loaded" \
+    head_row "roundtrips: of a run, as the server counts them, scripts already loaded" \
         "" "round trips" "bytes sent" "received" "server us"
     wire 20 "${wrapped[@]:1}" job true
     wire 100 "${wrapped[@]:1}" job true
@@ -137,7 +137,7 @@ section_roundtrips() {
         wire 5 "$node" "$here/recipe-redlock.cjs" "$port" peer true
         row "npm redlock" "$answers" "$received" "$sent" "$server"
     fi
-    goal "round trips of a cycle" "$own" 2
+    goal "round trips of a run" "$own" 2
 }
 
 section_hold() {
@@ -153,13 +153,13 @@ section_hold() {
     local calls=$(($(scripts "$room/hold.2") - $(scripts "$room/hold.1")))
     hold_end
     head_row "hold: $hold_s s of holding with a TTL of 3 s, in each third of it" \
-        "" "scripts" "wake-ups" "guard's" "cpu us"
+        "" "scripts" "wake-ups" "watchdog's" "cpu us"
     row "redislock" "$(ratio "$calls" "$hold_s")" "$(ratio "$own" "$hold_s")" \
         "$(ratio "$guards" "$hold_s")" "$(ratio "$cpu" "$hold_s" 0)"
     # the interval may contain one more
     goal "scripts in $hold_s thirds" "$calls" $((hold_s + 1))
     goal "wake-ups in each third (timer, reply)" "$(ratio "$own" "$hold_s")" 2.1
-    goal "the guard's wake-ups" "$guards" 0
+    goal "the watchdog's wake-ups" "$guards" 0
 }
 
 # instructions_row LABEL COMMAND...: sets $instructions to their number

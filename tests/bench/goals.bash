@@ -38,6 +38,9 @@ goals_requests() {
     local answers received sent server
     wire 20 "${wrapped[@]:1}" job true
     figure "requests of a run" "$answers" 2
+    "${wrapped[@]:1}" job sleep 2 </dev/null # so that the server has the script of a renewal
+    wire 3 "${wrapped[@]:1}" job sleep 2
+    figure "requests of a run with a job of 2 s" "$answers"
 }
 
 goals_held() {
@@ -151,6 +154,7 @@ section_goals() {
     else
         skip "comparisons with $baseline_version: this is not a full clone"
     fi
+    goals_crowd
     goals_unlock
     goals_record
     goals_tls

@@ -1,5 +1,5 @@
-# The server's work for one scheduled time of the README's crontab line on ten hosts: one host runs a short job while
-# nine wait. Part of the section goals.
+# The server's work for one scheduled time of the README's crontab line on ten hosts: one host runs the job while nine
+# wait. Part of the section goals.
 #
 # As in baseline.bash, the versions swap their servers. Each uses its program's file name as the name of the lock.
 
@@ -13,7 +13,7 @@ all_hosts_have_asked() {
     (($(grep -lE '"event":"(started|waiting)"' "$room"/once.events.* | wc -l) == 10))
 }
 
-# scheduled_time PROGRAM PORT SERVER_PID: sets $took to the server's processor time in microseconds
+# scheduled_time PROGRAM PORT SERVER_PID [JOB_SECONDS]: sets $took to the server's processor time in microseconds
 scheduled_time() {
     local before host pid hosts=() day_ms=86400000
     redis-cli -p "$2" hset "lock:{lock:${1##*/}}:state" once_request $(($(now_ms) - day_ms)) \
@@ -25,6 +25,7 @@ scheduled_time() {
         hosts+=("$!")
     done
     wait_until 30 all_hosts_have_asked
+    [[ -z ${4-} ]] || sleep "$4"
     : >"$gate"
     for pid in "${hosts[@]}"; do
         wait "$pid"
@@ -46,6 +47,18 @@ calls_if_done() {
         awk -F'[=,]' '/^cmdstat_/ && !/^cmdstat_(config|eval)/ { sum += $2 } END { print sum }'
 }
 
+# After a second, the holder renews the lock and subscribes. Over this time, an idle server also uses the processor, so
+# the time of the second server is subtracted.
+goals_long_job() {
+    local idle times=()
+    for _ in {1..9}; do
+        idle=$(cpu_us "${pids[1]}")
+        scheduled_time "$bin" "${ports[0]}" "${pids[0]}" 2
+        times+=($((took - ($(cpu_us "${pids[1]}") - idle))))
+    done
+    figure "the same with a job of 2 s, ms" "$(ratio "$(median_of "${times[@]}")" 1000 1)"
+}
+
 goals_once() {
     on_host web-1 true 2>/dev/null || { skip "--once on ten hosts: no user namespaces" && return; }
     local gate=$room/once.gate.1 far_port own_pid ports=() pids=() turn new old took times=() ratios=()
@@ -65,6 +78,7 @@ goals_once() {
     done
     figure "server's time for --once on ten hosts, ms" "$(ratio "$(median_of "${times[@]}")" 1000 1)"
     goal "server's time for --once on ten hosts / version $baseline_version" "$(median_of "${ratios[@]}")" 1.03
+    goals_long_job
     figure "calls in Redis for a host that finds the job done" "$(calls_if_done "$bin" "$far_port")"
     kill "${pids[@]}"
 }

@@ -44,7 +44,7 @@ line() {
 section_handoff() {
     local peer hand_offs middle p99 most disorder overlaps took cpu first calls
     local -A medians=() p99s=()
-    head_row "handoff: from a job's last act to the next one's first, $line_length in line, jobs of 5 ms" \
+    head_row "handoff: from a job's last act to the next one's first, $line_length waiters, jobs of 5 ms" \
         "" "median us" "p99 us" "most us" "disorder" "overlaps" "to flock"
     for peer in "${peers[@]}" etcdctl; do
         line "$peer" -n "$line_length" -m 5000 || continue
@@ -67,7 +67,7 @@ many_clients() {
 section_growth() {
     local count hand_offs middle p99 most disorder overlaps took cpu first calls scripts_each
     many_clients
-    head_row "growth: redislock with more and more in line" \
+    head_row "growth: redislock by the number of waiters" \
         "waiters" "scripts each" "median us" "p99 us" "disorder" "overlaps"
     for count in $line_lengths; do
         line redislock -n "$count" -m 2000 -T 90 || continue
@@ -81,7 +81,7 @@ section_growth() {
 section_drain() {
     local peer hand_offs middle p99 most disorder overlaps took cpu first calls
     local -A times=()
-    head_row "drain: 200 in line, each runs true" "" "us each" "waiters' cpu" "scripts each" "to flock"
+    head_row "drain: 200 waiters, each runs true" "" "us each" "waiters' cpu" "scripts each" "to flock"
     for peer in "${peers[@]}" etcdctl; do
         line "$peer" -n 200 -t || continue
         times[$peer]=$took

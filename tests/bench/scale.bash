@@ -11,12 +11,12 @@ median_of() {
 
 # --- rate ---
 
-# cycles COMMAND...: prints the runs per second. {} is replaced by one of $rate_count names.
-cycles() {
+# runs_per_second COMMAND...: prints the runs per second. {} is replaced by one of $rate_count names.
+runs_per_second() {
     local began
     began=$(now_us)
     seq "$rate_count" | xargs -P "$parallel" -I'{}' "$@" >/dev/null 2>&1 || {
-        echo "bench: a cycle of '$1' failed" >&2
+        echo "bench: a run of '$1' failed" >&2
         return 1
     }
     printf '%s\n' $((rate_count * 1000000 / ($(now_us) - began)))
@@ -32,13 +32,13 @@ section_rate() {
     for turn in 0 1 2 3 4 5; do
         for peer in "${labels[@]}"; do
             rate_words "$peer"
-            ((turn == 0)) && { cycles "${words[@]}" >/dev/null || return; }
-            ((turn == 0)) || rates[$peer]+=" $(cycles "${words[@]}")"
+            ((turn == 0)) && { runs_per_second "${words[@]}" >/dev/null || return; }
+            ((turn == 0)) || rates[$peer]+=" $(runs_per_second "${words[@]}")"
         done
     done
     rm -r "$room/rate"
-    head_row "rate: $rate_count lock cycles around true by xargs -P $parallel, median of 5 turns" \
-        "" "cycles/s" "to flock"
+    head_row "rate: $rate_count runs of true by xargs -P $parallel, median of 5 turns" \
+        "" "runs/s" "to flock"
     for peer in "${labels[@]}"; do
         # shellcheck disable=SC2086 # words are what is wanted
         rates[$peer]=$(median_of ${rates[$peer]})
@@ -92,7 +92,7 @@ section_burst() {
     mkdir "$room/burst"
     "${wrapped[@]:1}" held-burst sleep 600 </dev/null &
     holder=$!
-    "$flock" "$room/burst/held" sleep 600 </dev/null &
+    "$flock" --no-fork "$room/burst/held" sleep 600 </dev/null &
     wait_until 10 eval '(($(redis-cli -p "$port" exists lock:held-burst) == 1))'
     head_row "burst: 1000 hosts start the same job, which is running; until the last one has its answer" \
         "" "ms" "Redis ms" "MB"
@@ -111,10 +111,10 @@ section_burst() {
 
 # --- held ---
 
-# Starts another server that contains only locks. Sets $far_port.
+# own_server [OPTION]...: starts another server that contains only locks. Sets $far_port.
 own_server() {
     far_port=$((30000 + RANDOM % 2000))
-    server_at "$far_port" --port "$far_port" --maxclients 10000
+    server_at "$far_port" --port "$far_port" --maxclients 10000 "$@"
     own_pid=$last_server
     wait_until 10 answers_at "$far_port"
 }
@@ -161,8 +161,8 @@ section_held() {
     own_server
     held_window
     idle=$busy empty=$(info_number "$room/held.2" used_memory)
-    head_row "held: locks held at once, extended every third of $held_ttl s, for $window s each (redis idle: $((idle / window)) us/s)" \
-        "locks" "commands/s" "redis us/s" "us/lock/s" "us/extend" "kB/lock" "missing"
+    head_row "held: locks held at once, renewed every third of $held_ttl s, for $window s each (redis idle: $((idle / window)) us/s)" \
+        "locks" "commands/s" "redis us/s" "us/lock/s" "us/renewal" "kB/lock" "missing"
     for count in $held_points; do
         held_more "$count" || break
         sleep $((held_ttl / 3)) # until all renewals have started
@@ -208,8 +208,8 @@ section_names() {
     own_server
     local own=("$bin" -u "redis://127.0.0.1:$far_port")
     "${own[@]}" job-1 true </dev/null
-    head_row "names: a server that remembers more and more locks; acquire and release, --list" \
-        "names" "cycle us" "p99 us" "to flock" "list ms" "one of it" "redis MB"
+    head_row "names: a run and --list, by the number of names on the server" \
+        "names" "run us" "p99 us" "to flock" "list ms" "one of it" "redis MB"
     for count in $names_points; do
         copy_record $((known + 1)) "$count"
         known=$count

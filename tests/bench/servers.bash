@@ -33,7 +33,7 @@ tls_server() {
 section_tls() {
     local secure certificate
     tls_server || return 0
-    head_row "tls: a lock cycle around true over TLS, $slow_rounds rounds" "" "wall us" "p99 us" \
+    head_row "tls: a run of true over TLS, $slow_rounds rounds" "" "wall us" "p99 us" \
         "cpu us" "faults" "wall/one" "cpu/one"
     local options=(-u "rediss://localhost:$secure" --cacert "$certificate.crt" job true) static=()
     [[ -z ${REDISLOCK_STATIC-} ]] ||
@@ -60,7 +60,7 @@ tls_answers() {
 section_quorum() {
     local urls
     five_servers
-    quorum_table "$rounds" "quorum: a lock cycle around true" "${urls[@]}"
+    quorum_table "$rounds" "quorum: a run of true" "${urls[@]}"
 }
 
 # quorum_table ROUNDS TITLE URL...: compares one, three and five servers.
@@ -100,7 +100,7 @@ section_link() {
         far_away "$url"
         all+=("$far")
     done
-    quorum_table "$slow_rounds" "link: a lock cycle around true, $link_ms ms each way" "${all[@]}"
+    quorum_table "$slow_rounds" "link: a run of true, $link_ms ms each way" "${all[@]}"
 }
 
 # five_servers: starts five servers and sets `urls`.
@@ -121,8 +121,8 @@ now_ms() {
 # Kills the primary during a job with a waiter. A sentinel promotes the replica, and then the job ends.
 section_failover() {
     local round master replica sentinel holder waiter died promoted ended started
-    head_row "failover: kill -9 of the master with a waiter in line, ms (down-after 500)" "" \
-        "promoted" "after that" "in line"
+    head_row "failover: kill -9 of the primary while a run waits, ms (down-after 500)" "" \
+        "promoted" "after that" "waiter"
     for round in 1 2 3; do
         master=$((20000 + RANDOM % 3000)) replica=$((23000 + RANDOM % 3000)) sentinel=$((26000 + RANDOM % 3000))
         failover_world || { skip "failover: the sentinel is not ready" && return; }

@@ -28,7 +28,7 @@ section_wrap() {
             --- "bare C static, TCP" "${bare_static_same[@]}" true)
     fi
     contenders+=(--- "true" true)
-    head_row "wrap: a lock cycle around true, $rounds rounds (cpu: user + system, without Redis's own)" \
+    head_row "wrap: a run of true, $rounds rounds (cpu: user + system, without Redis's own)" \
         "" "${columns_bare[@]}"
     "$tools/pairs" -n "$rounds" -r 2 "${contenders[@]}" >"$room/pairs"
     pairs_table <"$room/pairs"
