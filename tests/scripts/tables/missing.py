@@ -39,6 +39,10 @@ row("the late report of an earlier run does not show that the holder has ended",
     given=begun(OTHER) | data(last_start=MARK + 1),
     send=AFTER_OTHER, reply=held_by_seen())
 
+row("we wait for a holder of an older version, which is not in the record, until it reports",
+    given=PAST | data(fence=OTHER.fence),
+    send=AFTER_OTHER, reply=held_by_seen())
+
 row("the first run of a lock has the mark 0, and its report is recognized",
     given=data(last_start=OTHER.start),
     send=acquire(US, seen=OTHER, mark=0), reply=ok(US.now),
