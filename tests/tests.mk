@@ -65,7 +65,7 @@ longest := $(patsubst %,tests/heavy/%.bats,cluster ticks compat-lines cron hired
 in_order := $(filter $(selected),$(longest)) $(filter-out $(longest),$(selected))
 
 # Suites spend most of their time waiting, so there are more jobs than cores.
-JOBS ?= $(if $(SANITIZE),3,8)
+JOBS ?= $(if $(SANITIZE),3,9)
 
 # After `deps` has installed the libraries, a new make finds them.
 run_tests := $(MAKE) --no-print-directory -j$(shell nproc) run-tests

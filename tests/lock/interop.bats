@@ -8,9 +8,9 @@ load ../lib/locks
 load ../lib/listeners
 load ../lib/page
 
-# other_lock [MS]: acquires lock:job for another program. Prints OK, or nothing if the lock is held.
+# Acquires lock:job for another program. Prints OK, or nothing if the lock is held.
 other_lock() {
-    rcli set lock:job theirs nx px "${1:-60000}"
+    rcli set lock:job theirs nx px 60000
 }
 
 # Replaces redislock's lock with that of another program, as if it had expired too early.
