@@ -52,7 +52,7 @@ crowd_delay() {
 
 goals_crowd() {
     local far_port own_pid turn took delays=()
-    own_server --tcp-backlog $((2 * crowd_size))
+    own_server
     "$bin" -u "redis://127.0.0.1:$far_port" job true </dev/null # so that the server has the scripts
     for turn in 1 2 3; do
         crowd_delay "crowd-$turn"

@@ -111,10 +111,10 @@ section_burst() {
 
 # --- held ---
 
-# own_server [OPTION]...: starts another server that contains only locks. Sets $far_port.
+# Starts another server that contains only locks. Sets $far_port.
 own_server() {
     far_port=$((30000 + RANDOM % 2000))
-    server_at "$far_port" --port "$far_port" --maxclients 10000 "$@"
+    server_at "$far_port" --port "$far_port" --maxclients 10000 --tcp-backlog 2000
     own_pid=$last_server
     wait_until 10 answers_at "$far_port"
 }
