@@ -1,7 +1,7 @@
 /*
- * Starts threads with a stack of a fixed size. glibc takes the default size of a stack from `ulimit
- * -s`, which is meant for the job. A small limit is too small for a name lookup, and a large one
- * can exceed `ulimit -v`.
+ * Starts threads with a stack of a fixed size. glibc takes the default size of a stack from
+ * `ulimit -s`, which is meant for the job. A small limit is too small for a name lookup, and a
+ * large one can exceed `ulimit -v`.
  */
 #include "base/thread.h"
 

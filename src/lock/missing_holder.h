@@ -42,7 +42,7 @@ enum yield {
     YIELD_TO_LISTENING  /* also those */
 };
 
-/* These holders may delay an attempt for so long. */
+/* The longest time for which these holders can delay an attempt. */
 #define YIELD_LISTENING_MS 2000
 #define YIELD_RESTORING_MS 5000
 

@@ -299,7 +299,7 @@ class Model:
         self._delete([holder for holder in self.holders if holder.mode == "exclusive"])
 
     def delete_all_keys(self) -> None:
-        """The next request of each waiter is due afterwards."""
+        """Each waiter then repeats its request."""
         if any(run.has_lost for run in self.jobs):
             raise Ambiguous
         self._delete(list(self.holders))

@@ -81,7 +81,7 @@ class World:
         queue = f"lock:{{{self._key}}}:queue"
         entries = await (await self._homes())[0].ask("ZRANGE", queue.encode(), b"0", b"-1")
         await self._ask_servers("DEL", self._key, *(f"lock:{{{self._key}}}:{key}" for key in OTHER_KEYS))
-        for entry in entries:  # this message causes the request that would otherwise follow within 20 s
+        for entry in entries:  # without this message, a waiter would ask again only after up to 20 s
             await self._ask_servers("PUBLISH", f"{queue}:{entry.split(':')[2]}", "go")
 
     async def set_foreign_key(self, ms: int) -> None:

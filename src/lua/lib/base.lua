@@ -12,8 +12,8 @@
 -- nothing to let the next one decide. A step never replies, and is a statement of its own.
 --
 -- A function that changes stored data or wakes a process starts with a verb for that, such as set, record, take, prune
--- or wake. Functions that only find, read, list, parse, format, reply, report, refuse or ignore do neither. Nor do
--- those whose name is a noun or a question.
+-- or wake. Other verbs, such as find, read, report and refuse, mean that the function does not change anything.
+-- So does a name that is a noun or a question.
 --
 -- The first write of a script matters. A replica refuses it. If the memory is full, Redis refuses a first write that
 -- needs memory, but after PEXPIRE, DEL or ZREM it accepts all others.

@@ -6,7 +6,7 @@
 
 local HISTORY_LINES = 20
 
--- Returns the list with a line at its end. It lacks the line that starts at the position `at`, or else the first one.
+-- Returns the list with a line at its end. Removes the line that starts at the position `at`, or else the first one.
 local function with_line(list, line, at)
   list, at = list ~= '' and list or string.rep('\n', HISTORY_LINES), at or 1
   local line_end = string.find(list, '\n', at, true) or #list

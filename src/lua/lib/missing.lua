@@ -12,7 +12,7 @@
 --   restoring     A shared or slot holder has just restored its  2 s after the last restore  MISSING
 --                 value, and slower ones may follow.
 --   first waiter  The record names a holder that the client has  until that waiter has       HELD, with the value
---                 not seen. A live waiter ahead may have.        left the queue              from the record
+--                 not seen. A waiter ahead may have seen it.     left the queue              from the record
 --
 -- A mark lets a later request recognize the release of the known holder. HELD gives it to the client, which sends it
 -- back as `known_mark`. It is one of these:
@@ -60,8 +60,8 @@ local function may_have_missing_holder(asking)
   return asking.head_start > 0 or asking.known_mark or may_have_listener(asking) or holders_are_restoring()
 end
 
--- Wakes the holders of a missing lock, and for the last reason the first waiter. Returns the reason from the table
--- above that applies to the request `asking` of `waiter`, or nil.
+-- Returns the reason from the table above that applies to the request `asking` of `waiter`, or nil. Wakes the holders
+-- of a missing lock. If the reason is "first waiter", it also wakes that waiter.
 local function wake_and_look_for_holder(asking, waiter, is_exhausted)
   if asking.head_start > 0 and is_missing_within(asking.head_start) then
     return 'outage'
