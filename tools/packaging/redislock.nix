@@ -3,7 +3,7 @@
 
 stdenv.mkDerivation {
   pname = "redislock";
-  version = "0.5.0";
+  version = "1.0.0";
   src = lib.cleanSource ../..;
 
   nativeBuildInputs = [ pkg-config ];
