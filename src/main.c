@@ -20,7 +20,7 @@ static int run_mode(const struct config *config)
         [MODE_STATUS] = command_status,   [MODE_LIST] = command_list,
         [MODE_UNLOCK] = command_unlock,   [MODE_DOCTOR] = command_doctor,
         [MODE_PAUSE] = command_pause,     [MODE_RESUME] = command_resume,
-        [MODE_RESET] = command_reset,
+        [MODE_RESET] = command_reset,     [MODE_FORGET] = command_forget,
     };
     if (config->mode == MODE_HELP)
         return (int)help_print();

@@ -32,6 +32,9 @@ int command_resume(const struct config *config);
 /* --reset NAME: STATUS_HELD if a job is running; also STATUS_OK if there was nothing to reset. */
 int command_reset(const struct config *config);
 
+/* --forget NAME: STATUS_HELD if the name is in use; also STATUS_OK if it has no record. */
+int command_forget(const struct config *config);
+
 /* --doctor: prints a line for each check, and returns the status of the first failure. */
 int command_doctor(const struct config *config);
 

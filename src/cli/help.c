@@ -30,7 +30,7 @@ static const char introduction[] =
     "       redislock --attach[=PID] NAME\n"
     "       redislock --acquire|--extend|--release|--check NAME [TOKEN]\n"
     "       redislock --status NAME... | --list [GLOB] | --unlock NAME | --doctor\n"
-    "       redislock --pause DUR NAME | --resume NAME | --reset NAME\n"
+    "       redislock --pause DUR NAME | --resume NAME | --reset NAME | --forget NAME\n"
     "\n"
     "Run COMMAND while holding the lock NAME in Redis. While one host runs a job, no\n"
     "other host can start it.\n"

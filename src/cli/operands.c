@@ -125,6 +125,7 @@ static bool read_other(struct config *config, char **words, struct text *why)
         [MODE_PAUSE] = {1, 1, "accepts only DUR and one NAME"},
         [MODE_RESUME] = {1, 1, "accepts only one NAME"},
         [MODE_RESET] = {1, 1, "accepts only one NAME"},
+        [MODE_FORGET] = {1, 1, "accepts only one NAME"},
         [MODE_DOCTOR] = {0, 0, "does not accept a NAME"},
     };
     int count = 0;
@@ -132,7 +133,7 @@ static bool read_other(struct config *config, char **words, struct text *why)
         count++;
     bool of_existing = config->mode == MODE_STATUS || config->mode == MODE_UNLOCK ||
                        config->mode == MODE_PAUSE || config->mode == MODE_RESUME ||
-                       config->mode == MODE_RESET;
+                       config->mode == MODE_RESET || config->mode == MODE_FORGET;
     if (count < limits[config->mode].least)
         return reject_operands(why, of_existing
                                         ? "NAME is missing; 'redislock --list' shows all names"

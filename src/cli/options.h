@@ -88,6 +88,7 @@ enum option_id {
     OPTION_PAUSE,
     OPTION_RESUME,
     OPTION_RESET,
+    OPTION_FORGET,
     OPTION_DOCTOR,
     OPTION_CONFIG,
     OPTION_HELP,
@@ -108,6 +109,7 @@ enum config_mode {
     MODE_PAUSE,
     MODE_RESUME,
     MODE_RESET,
+    MODE_FORGET,
     MODE_DOCTOR,
     MODE_HELP,
     MODE_SHORT_HELP,
@@ -232,7 +234,7 @@ enum option_kind {
 #define VALUE_OPTIONAL       8U  /* --name or --name=VALUE */
 #define COMMON               16U /* -h shows the option */
 
-enum release { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_COUNT };
+enum release { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_1_0, RELEASE_COUNT };
 
 struct option {
     const char *name;       /* without the dashes */

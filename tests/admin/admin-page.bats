@@ -88,29 +88,6 @@ is_paused() {
     is_paused
 }
 
-@test "the user of the page deletes a record over TLS, and only in the database of the jobs" {
-    need openssl
-    CERTS=$ROOM
-    authority ca
-    certificate server ca DNS:localhost
-    tls_start own server --requirepass administrator
-    example acl | paste -sd ' ' | REDISCLI_AUTH=administrator redis-cli -s "$(redis_sock own)"
-    echo PASSWORD >redislock.password
-    cp "$CERTS/ca.crt" redislock.crt
-    export REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=redislock.password REDISLOCK_CACERT=redislock.crt
-    local server name
-    server=localhost:$(tls_port own)
-    URL=rediss://$server/0 lock --once 6h old-report -- true
-    URL=rediss://$server/2
-    for name in old-report nightly-report; do
-        lock --once 6h "$name" -- true
-    done
-    run -0 sh -c "$(example forget | sed "s#cache.internal:6380/0#$server/2#; s#/etc/##")"
-    assert_output 1
-    assert_equal "$(lock --list | sed 1d | cut -d ' ' -f 1)" nightly-report
-    URL=rediss://$server/0 lock --status --within 1h old-report
-}
-
 @test "the monitoring command exits with 0 after a success, with 2 without one, and with 3 without a server" {
     example within >check
     run -2 sh check

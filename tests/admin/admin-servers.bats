@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# History, pause and --reset with a quorum, Sentinel, Cluster, and the ACL of version 0.1.0.
+# History, pause, --reset and --forget with a quorum, Sentinel, Cluster, and the ACL of version 0.1.0.
 #
 # tsan: each server is read by a thread of its own.
 # bats file_tags=tsan
@@ -33,7 +33,7 @@ assert_history_and_pause() {
     assert_status 0
 }
 
-# Takes the name `report` on $URL through refusals, failures, --unlock and --reset.
+# Takes the name `report` on $URL through refusals, failures, --unlock, --reset and --forget.
 assert_incidents() {
     local once=(--once 6h --attempts 1 report)
     lock --pause 1h report
@@ -62,6 +62,9 @@ assert_incidents() {
     assert_table '0,0,unlocked,0 (not counted),127'
     assert_field runs '3 ended, 1 skipped, 0 lost the lock'
     refute_line_in "$output" 'no report'
+    lock --forget report
+    run -0 lock --list
+    refute_line_in "$output" '^report'
 }
 
 assert_all_modes() {
@@ -69,7 +72,7 @@ assert_all_modes() {
     assert_incidents
 }
 
-@test "history, pause and --reset work with the ACL of 0.1.0" {
+@test "history, pause, --reset and --forget work with the ACL of 0.1.0" {
     redis_start
     assert_equal "$(rcli acl setuser cron on '>sesame' '~lock:*' resetchannels '&lock:*' \
         +{eval,evalsha,get,set,del,exists,type,pexpire,pttl,hget,hmget,hset,hincrby,time,select,zadd,zrem,zrange} \
@@ -79,18 +82,18 @@ assert_all_modes() {
     REDISLOCK_USER=cron REDISLOCK_PASSWORD_FILE=$ROOM/password assert_all_modes
 }
 
-@test "history, pause and --reset work with Sentinel" {
+@test "history, pause, --reset and --forget work with Sentinel" {
     redis_start main --tcp
     DOWN_AFTER=30000 sentinel_start watch "$(redis_port main)" 1
     URL=redis+sentinel://127.0.0.1:$(redis_port watch)/mymaster assert_all_modes
 }
 
-@test "history, pause and --reset work with a cluster" {
+@test "history, pause, --reset and --forget work with a cluster" {
     NODE_TIMEOUT=10000 cluster_start 0
     URL=redis+cluster://127.0.0.1:$(redis_port "$(another_master "$(owner_of lock:job)")") assert_all_modes
 }
 
-@test "history, pause and --reset work with a quorum" {
+@test "history, pause, --reset and --forget work with a quorum" {
     servers_start 3
     URL=$URLS assert_all_modes
 }

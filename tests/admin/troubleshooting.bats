@@ -138,6 +138,14 @@ assert_explained() {
     let_go_quiet one
 }
 
+@test "retire a job: it leaves the list and the metrics" {
+    answer retire
+    run -1 redislock old-report -- false
+    sh -e commands
+    run -0 sh -c 'redislock --list && redislock --list --metrics'
+    refute_line_in "$output" old-report
+}
+
 @test "the prefix for status 76 avoids the other program's key, and needs no other ACL" {
     local prefix
     prefix=$(sed -nE 's/^\| 76 .*`--prefix ([^`]+)`.*/\1/p' "$ROOT/docs/troubleshooting.md")

@@ -57,6 +57,7 @@ static const char *const questions[][WORDS_MAX] = {
     {"--resume", "job"},
     {"--list", "--metrics"},
     {"--reset", "job"},
+    {"--forget", "job"},
 };
 
 #define QUESTIONS (sizeof(questions) / sizeof(questions[0]))
@@ -182,7 +183,7 @@ static int ask(size_t question)
         [MODE_STATUS] = command_status,   [MODE_LIST] = command_list,
         [MODE_UNLOCK] = command_unlock,   [MODE_DOCTOR] = command_doctor,
         [MODE_PAUSE] = command_pause,     [MODE_RESUME] = command_resume,
-        [MODE_RESET] = command_reset,
+        [MODE_RESET] = command_reset,     [MODE_FORGET] = command_forget,
     };
     const struct config *config = config_of(question);
     log_setup(&(struct log_settings){config->name, config->log_format, config->verbose, -1});

@@ -130,8 +130,10 @@ limit_and_pause() {
     exits 75 -w 1s "$1" -- true
     exits 0 --unlock --force "$1"
     exits 75 --status "$1"
+    exits 75 --forget "$1"
     exits 0 --resume "$1"
     exits 0 --resume "$1"
+    exits 0 --forget "$1"
 }
 
 fill_history() {

@@ -70,6 +70,11 @@ def confirm(vote: Run, value: Run, *, once: int = 0, age: int = 0, attempt: int 
     return Request("confirm", [CLIENT_NOW, vote, value, TTL, once, age, attempt, first_age], "fence last_unlock")
 
 
+def forget(seen_fence: int | str) -> Request:
+    """With "", the script only checks."""
+    return Request("forget", [CLIENT_NOW, seen_fence], "obstacle")
+
+
 def pause(duration: int) -> Request:
     return Request("pause", [CLIENT_NOW, PAUSE.token, duration, PAUSE.tail], "replaced_left")
 
@@ -123,6 +128,7 @@ WAKE_HOLDERS = Request("wake", [], "listens")
 OK, GONE, CANCELLED = dict(word="OK"), dict(word="GONE"), dict(word="CANCELLED")
 PAUSE_LOST = dict(word="PAUSE_LOST")
 REJECTED = dict(word="REJECTED")
+OBSTACLES = dict(none=0, pause=1, holder=2, waiter=3, listener=4, new_run=5)
 
 
 def ok(value: Run | None = None, **items: Any) -> Reply:
@@ -145,6 +151,10 @@ def paused(left: int, **items: Any) -> Reply:
 
 def done(host: str, ago: int, duration: int, **items: Any) -> Reply:
     return dict(word="DONE", host=host, ago=ago, duration=duration) | OPTIONAL["DONE"] | items
+
+
+def obstacle(name: str) -> Reply:
+    return ok(obstacle=OBSTACLES[name])
 
 
 def exhausted(attempts: int) -> Reply:

@@ -67,7 +67,7 @@ try() {
     case " $* " in
     *' -c '* | *' --command'*) tail=(docs) ;;
     *' --attach'* | *' --acquire '* | *' --status '* | *' --unlock '*) tail=(docs) ;;
-    *' --pause'* | *' --resume '* | *' --reset '*) tail=(docs) ;;
+    *' --pause'* | *' --resume '* | *' --reset '* | *' --forget '*) tail=(docs) ;;
     *' --attempts'*) tail=(--once 1h docs -- true) ;;
     *' --extend '* | *' --release '* | *' --check '*) tail=(docs "$TOKEN") ;;
     *' --list '* | *' --doctor '*) tail=() ;;
