@@ -90,8 +90,11 @@ static bool read_command(struct config *config, char **words, char *shell_line, 
         return words[0] == NULL ? set_shell_command(config, shell_line)
                                 : reject_operands(why, both);
     if (words[0] == NULL) {
-        text_addf(why, "COMMAND is missing after the lock's name '%.*s'" TRY_HELP,
+        text_addf(why, "COMMAND is missing after the lock's name '%.*s'",
                   text_cut_length(config->name, strlen(config->name), 60), config->name);
+        if (!option_is_mode(config->name))
+            return reject_operands(why, TRY_HELP);
+        text_addf(why, "; did you mean '--%s'?", config->name);
         return false;
     }
     config->command = words;

@@ -225,6 +225,15 @@ const struct option *option_by_variable(const char *variable)
     return NULL;
 }
 
+bool option_is_mode(const char *word)
+{
+    for (const struct option *option = options; option < options + OPTION_COUNT; option++) {
+        if (option->mode != MODE_RUN && strcmp(option->name, word) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* The names of our options in flock(1), redis-cli(1) and other lock commands. */
 static const struct {
     const char *name;

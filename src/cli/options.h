@@ -286,6 +286,9 @@ const struct option *option_similar(const char *name, size_t length);
  */
 bool option_add_misuse(struct text *message, const char *name, unsigned flag);
 
+/* Returns true if `word` is the name of an option that selects a mode, such as "status". */
+bool option_is_mode(const char *word);
+
 bool option_names_file(const struct option *option);
 
 /* Returns true if `word` begins with a typographic dash, so that it only looks like an option. */

@@ -45,6 +45,19 @@ holder_since() {
     assert_one_line 'cannot run'
 }
 
+@test "a mode without its dashes is suggested if the command is missing" {
+    quickly lock status no-such-job
+    assert_status 127
+    assert_one_line "cannot run 'no-such-job': not found in PATH; did you mean '--status' instead of the name 'status'\?\$"
+    quickly lock list
+    assert_status 64
+    assert_one_line "COMMAND is missing after the lock's name 'list'; did you mean '--list'\?\$"
+    quickly lock json no-such-job
+    assert_one_line 'not found in PATH$'
+    quickly lock status /
+    assert_one_line 'it is a directory$'
+}
+
 # assert_json FILE: asserts that each line of FILE is a JSON object.
 assert_json() {
     local line
