@@ -76,7 +76,7 @@ static struct columns choose_columns(const struct names *names, size_t width)
         return table_full_columns;
     struct columns columns = table_columns_for(width);
     for (size_t i = 0; i < names->count; i++)
-        table_widen_names(&columns, width, names->at[i].text);
+        (void)table_widen_names(&columns, width, names->at[i].text);
     return columns;
 }
 

@@ -4,6 +4,7 @@
 load ../lib/common
 load ../lib/one_server
 load ../lib/locks
+load ../lib/queue
 load ../lib/record
 load ../lib/servers
 
@@ -73,6 +74,62 @@ date_success() {
         run -0 quorum --status --within 1m job
         run -2 quorum --status --within 1ms job
     done
+}
+
+@test "if no run has used --once, the later of --unlock --done and the last success counts" {
+    lock job -- true
+    rcli hincrby "$(state_key job)" last_start -7200000
+    rcli hincrby "$(state_key job)" last_success -7200000
+    lock --unlock --done job
+    run -0 lock --status --within 1h job
+    assert_line_output 'marked as done by hand$'
+    lock job -- true
+    local shift_ms
+    for shift_ms in -7200000 86400000; do # a mark in the past, and one in the future
+        rcli hincrby "$(state_key job)" once_end "$shift_ms"
+        run -0 lock --status --within 1h job
+        assert_line_output '^job: succeeded [0-9]+m?s ago$'
+        assert_metric last_success_timestamp_seconds "$(rcli hget "$(state_key job)" last_success | sed 's/...$/.&/')"
+        run -0 lock --status job
+        assert_field 'last success' "[0-9]+m?s ago, on $HOSTNAME"
+        run -0 lock --list
+        assert_line_output '; succeeded [0-9]+m?s ago$'
+        assert_json .once.success.duration_ms null
+    done
+    lock --unlock --done other
+    lock --once 1h other -- true
+    lock other -- true
+    run -0 lock --status --within 1h other
+    assert_line_output 'marked as done by hand$'
+}
+
+# assert_last_outcome WORDS: a failed --within ends with these words.
+assert_last_outcome() {
+    run -2 lock --status --within 1h job
+    assert_line_output "; the last run $1\$"
+}
+
+@test "a failed --within names the last outcome of --list" {
+    runs_with 3
+    run -127 lock job -- "$ROOM/missing"
+    assert_last_outcome 'had exit status 127'
+    hold one job
+    crash "$one"
+    rcli del lock:job
+    assert_last_outcome 'has no report'
+    lock --release job "$(lock --acquire job)"
+    assert_last_outcome 'has an unknown status'
+    hold one --once 1h job
+    let_go one
+    assert_last_outcome 'had exit status 0 \(not counted\)'
+}
+
+@test "with a quorum, --within names the latest outcome, even if the first server has missed it" {
+    servers_start 3
+    URL=$URLS
+    runs_with 3
+    URL=${URLS#*,} runs_with 4
+    assert_last_outcome 'had exit status 4'
 }
 
 @test "--within says that a job was marked as done by hand" {

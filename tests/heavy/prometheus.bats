@@ -71,7 +71,7 @@ END
     assert_status 0
 }
 
-@test "the rule for a failure names one job, and is silent during a new run, but not during a pause" {
+@test "the rule for a failure names one job, and is silent during a long new run, but not during a pause" {
     example redislock.rules.yml >"$ROOM/redislock.rules.yml"
     cat >"$ROOM/test.yml" <<'END'
 rule_files: [redislock.rules.yml]
@@ -79,15 +79,43 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
-      - {series: 'redislock_failing{name="nightly-report"}', values: '1x29 0x10'}
-      - {series: 'redislock_held{name="nightly-report"}', values: '0x9 1x19 0x10'}
-      - {series: 'redislock_held_seconds{name="nightly-report"}', values: '0x9 1+60x9 0x20'}
-      - {series: 'redislock_failing{name="service"}', values: '1x40'}
+      - {series: 'redislock_failing{name="nightly-report"}', values: '1x44 0x10'}
+      - {series: 'redislock_held{name="nightly-report"}', values: '0x14 1x29 0x10'}
+      - {series: 'redislock_held_seconds{name="nightly-report"}', values: '0x14 1+60x14 0x25'}
+      - {series: 'redislock_failing{name="service"}', values: '1x55'}
     alert_rule_test:
-      - {eval_time: 9m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
-      - {eval_time: 19m, alertname: NightlyReportFailing, exp_alerts: []}
-      - {eval_time: 29m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
-      - {eval_time: 39m, alertname: NightlyReportFailing, exp_alerts: []}
+      - {eval_time: 14m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
+      - {eval_time: 29m, alertname: NightlyReportFailing, exp_alerts: []}
+      - {eval_time: 44m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
+      - {eval_time: 54m, alertname: NightlyReportFailing, exp_alerts: []}
+END
+    run promtool test rules "$ROOM/test.yml"
+    assert_status 0
+}
+
+@test "the rule for a failure fires if a job fails every five minutes, but not if another host takes over with success" {
+    example redislock.rules.yml >"$ROOM/redislock.rules.yml"
+    cat >"$ROOM/test.yml" <<END
+rule_files: [redislock.rules.yml]
+evaluation_interval: 1m
+tests:
+  - name: one of five samples sees the job running
+    interval: 1m
+    input_series:
+      - {series: 'redislock_failing{name="nightly-report"}', values: '1x30'}
+      - {series: 'redislock_held_seconds{name="nightly-report"}', values: '$(printf '2 0 0 0 0 %.0s' {1..6})0'}
+    alert_rule_test:
+      - {eval_time: 11m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
+      - {eval_time: 30m, alertname: NightlyReportFailing, exp_alerts: [exp_labels: {name: nightly-report}]}
+  - name: after a minute of delay, another host needs 20 minutes
+    interval: 1m
+    input_series:
+      - {series: 'redislock_failing{name="nightly-report"}', values: '0x4 1x20 0x10'}
+      - {series: 'redislock_held_seconds{name="nightly-report"}', values: '0x4 30 1+60x19 0x10'}
+    promql_expr_test:
+      - eval_time: 35m
+        expr: count by (alertstate) (max_over_time(ALERTS{alertname="NightlyReportFailing"}[35m]))
+        exp_samples: [{labels: '{alertstate="pending"}', value: 1}]
 END
     run promtool test rules "$ROOM/test.yml"
     assert_status 0

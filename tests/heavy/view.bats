@@ -89,12 +89,13 @@ back_as_before() {
     reap two
 }
 
-@test "the view shows all columns in a width of 80" {
-    lock a-name-that-is-longer-than-others -c 'exit 4' || true
+@test "the view shows all columns in a width of 80, and gives a long name the room of the bar" {
     hold one -t 30 report
     COLUMNS_WANTED=80 view
     sees "^\[#{7,10}-{0,3}\] report +[^ ]+( ($one)?[ a-z]*>)? +[0-9.]+m?s +(30s|2[0-9](\.[0-9]+)?s) +0 +-$"
-    sees '^ +a-name-th> +- +- +- +0 +failed 4, [0-9.]+m?s ago$'
+    run -4 lock db-backup-europe-west-1 -c 'exit 4'
+    sees '^db-backup-europe-west-1 +- +- +- +0 +failed 4, [0-9.]+m?s ago$'
+    sees '^report +[^ ].* (30s|2[0-9](\.[0-9]+)?s) +0 +-$'
     mux send-keys q
     back_as_before 0
     let_go one
@@ -150,7 +151,7 @@ back_as_before() {
     sees '^…$'
     assert_between "$(screen | grep -c 'another program')" 10 18
     mux resize-window -x 50 -y 10
-    sees "^ +NAME +HOLDER? *"
+    sees "^NAME +HOLDER? *"
     wait_until 5000 no_line_over 50
     wait_until 5000 rows_are 6
     mux resize-window -x 120 -y 45

@@ -68,7 +68,7 @@ static void print_success(const struct record *record, size_t rows)
     } else if (record_is_marked_as_done(record)) {
         add_host_and_time(line, record, once->done_host, end_ms);
         text_add(line, ", marked as done by hand");
-    } else if (once->is_used && is_success_left_out(record, rows)) {
+    } else if (end_ms == once->done_end_ms && is_success_left_out(record, rows)) {
         add_host_and_time(line, record, once->done_host, end_ms - once->done_duration_ms);
         text_add(line, ", took ");
         text_add_duration(line, once->done_duration_ms);

@@ -26,21 +26,21 @@ struct columns table_columns_for(size_t width)
     return columns;
 }
 
-void table_widen_names(struct columns *columns, size_t width, const char *name)
+bool table_widen_names(struct columns *columns, size_t width, const char *name)
 {
     char storage[TABLE_ROW_MAX];
     struct text visible = TEXT_OVER(storage);
     const size_t others = OTHERS_WIDTH + LAST_WIDTH;
     size_t needed;
-    if (width <= others + NARROWEST)
-        return;
     text_add_visible(&visible, name);
-    (void)text_fit(visible.at, width - others - NARROWEST, &needed);
+    const size_t most = width > others + 2 * NARROWEST ? width - others - NARROWEST : NARROWEST;
+    const bool fits = text_fit(visible.at, most, &needed) == visible.length;
     if (needed <= columns->name)
-        return;
+        return fits;
     columns->name = needed;
     if (columns->holder > width - others - needed)
         columns->holder = width - others - needed;
+    return fits;
 }
 
 static bool is_digit(char c)
@@ -165,7 +165,7 @@ static void add_once(struct text *row, const struct lock_state *state)
     const struct once_record *once = &state->record.once;
     if (once->done_host[0] != '\0') {
         text_add(row, "; succeeded ");
-        line_add_age(row, &state->record, once->done_end_ms);
+        line_add_age(row, &state->record, record_last_success_ms(&state->record));
     } else {
         text_add(row, "; never succeeded");
     }

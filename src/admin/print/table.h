@@ -24,8 +24,11 @@ extern const struct columns table_full_columns;
 /* Returns the columns for a window. */
 struct columns table_columns_for(size_t width);
 
-/* Makes room for `name` in a window, if necessary at the cost of the holders. */
-void table_widen_names(struct columns *columns, size_t width, const char *name);
+/*
+ * Makes room for `name` in a window, if necessary at the cost of the holders. Returns false if it
+ * must still be cut.
+ */
+bool table_widen_names(struct columns *columns, size_t width, const char *name);
 
 /*
  * Adds a text that is already escaped. If it is wider than `width`, it is cut and ends with ">". A

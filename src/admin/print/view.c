@@ -37,6 +37,7 @@ struct view {
     size_t height;
     size_t width;
     struct columns columns;
+    bool has_bars;
     struct text screen; /* the next frame, written at once */
     char storage[SCREEN_BYTES];
 };
@@ -86,10 +87,21 @@ static void begin_frame(struct view *view)
         view->height = size.ws_row;
         view->width = size.ws_col;
     }
-    view->columns =
-        table_columns_for(view->width > BAR_COLUMNS + 1 ? view->width - BAR_COLUMNS - 1 : 1);
     view->screen = TEXT_OVER(view->storage);
     text_add(&view->screen, HOME "\r\n"); /* the title follows at the end */
+}
+
+/* Chooses the columns for the first `count` names. Returns false if one of them is cut. */
+static bool fit_names(struct view *view, size_t count, bool has_bars)
+{
+    const size_t reserved = has_bars ? BAR_COLUMNS + 1 : 1;
+    const size_t width = view->width > reserved ? view->width - reserved : 1;
+    bool all_fit = true;
+    view->has_bars = has_bars;
+    view->columns = table_columns_for(width);
+    for (size_t i = 0; i < count; i++)
+        all_fit = table_widen_names(&view->columns, width, view->names.at[i].text) && all_fit;
+    return all_fit;
 }
 
 static void add_line(struct view *view, const char *line)
@@ -116,7 +128,7 @@ static void add_column_titles(struct view *view)
 {
     char storage[TABLE_ROW_MAX];
     struct text line = TEXT_OVER(storage);
-    text_addf(&line, "%*s", BAR_COLUMNS, "");
+    text_addf(&line, "%*s", view->has_bars ? BAR_COLUMNS : 0, "");
     table_add_head(&line, &view->columns);
     add_line(view, line.at);
 }
@@ -141,7 +153,8 @@ static void add_lock(struct view *view, const char *name)
     char storage[TABLE_ROW_MAX + BAR_WIDTH];
     struct text row = TEXT_OVER(storage);
     const struct lock_state *state = view->names.inspection->state;
-    add_bar(&row, state);
+    if (view->has_bars)
+        add_bar(&row, state);
     table_add_row(&row, &view->columns, name, state);
     add_line(view, row.at);
 }
@@ -167,10 +180,12 @@ static void draw(struct view *view)
     const char *name;
     (void)names_refresh(names); /* add_problem shows a failure */
     begin_frame(view);
-    add_column_titles(view);
     size_t room = view->height > 4 ? view->height - 4 : 1;
     const struct gaps gaps = names->gaps; /* of the search, which the next frame may not repeat */
     size_t end = names->count < room + OTHERS_MAX ? names->count : room + OTHERS_MAX;
+    if (!fit_names(view, end, true)) /* the column LEFT has the same information as the bar */
+        (void)fit_names(view, end, false);
+    add_column_titles(view);
     while (room > 0 &&
            (name = names_read_next(names, end, names->inspection->config->watch_ms)) != NULL) {
         add_lock(view, name);

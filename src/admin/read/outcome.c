@@ -21,8 +21,8 @@ static bool is_failure(enum outcome_kind kind)
 }
 
 /*
- * Versions 0.2.0 and 0.3.0 store no mark, only `last_run_failed`. Version 0.1.0 leaves this field
- * out of date, but it does not store `last_success_ms` either.
+ * Versions 0.2.0 and 0.3.0 store no mark, only `last_run_delays_next`. Version 0.1.0 leaves this
+ * field out of date, but it does not store `last_success_end_ms` either.
  */
 static bool is_last_run_uncounted(const struct record *record)
 {
@@ -54,7 +54,7 @@ int outcome_is_failing(const struct record *record)
     const struct outcome last = outcome_of_last_run(record);
     if (last.kind == OUTCOME_NONE)
         return -1;
-    if (record_is_marked_as_done(record) && !has_started_since_done(record, last.run))
+    if (record_has_done_mark(record) && !has_started_since_done(record, last.run))
         return 0;
     return last.kind == OUTCOME_UNKNOWN ? -1 : is_failure(last.kind);
 }

@@ -254,14 +254,38 @@ static int64_t any_success_ms(const struct record *record)
     return is_later ? run_end_ms(last) : record->last_success_end_ms;
 }
 
+bool record_has_done_mark(const struct record *record)
+{
+    return record->once.done_host[0] != '\0' && record->once.done_duration_ms < 0;
+}
+
+/* --unlock --done also writes the fields of --once for a name whose runs lack this option. */
+static bool has_run_with_once(const struct record *record)
+{
+    return record->once.is_used &&
+           (record->once.last_request_result[0] != '\0' || !record_has_done_mark(record));
+}
+
+/* Returns true if the members done_* describe the success that counts. */
+static bool does_done_count(const struct record *record)
+{
+    const int64_t mark_ms = record->once.done_end_ms;
+    const int64_t run_ms = any_success_ms(record);
+    if (!record->once.is_used || has_run_with_once(record) || run_ms == 0)
+        return record->once.is_used;
+    if (record_is_in_future(record, mark_ms) != record_is_in_future(record, run_ms))
+        return record_is_in_future(record, run_ms);
+    return mark_ms >= run_ms;
+}
+
 int64_t record_last_success_ms(const struct record *record)
 {
-    return record->once.is_used ? record->once.done_end_ms : any_success_ms(record);
+    return does_done_count(record) ? record->once.done_end_ms : any_success_ms(record);
 }
 
 bool record_is_marked_as_done(const struct record *record)
 {
-    return record->once.done_host[0] != '\0' && record->once.done_duration_ms < 0;
+    return record_has_done_mark(record) && does_done_count(record);
 }
 
 bool record_is_in_future(const struct record *record, int64_t time_ms)
@@ -272,7 +296,7 @@ bool record_is_in_future(const struct record *record, int64_t time_ms)
 const char *record_last_success_host(const struct record *record)
 {
     const struct run *last = NULL;
-    if (record->once.is_used)
+    if (does_done_count(record))
         return record->once.done_host;
     for (size_t i = 0; i < record->history.run_count; i++) {
         const struct run *run = &record->history.runs[i];
@@ -291,7 +315,7 @@ int64_t record_uncounted_success_ms(const struct record *record)
     /* a run with --once that was asked to stop has failed, even with status 0 */
     bool had_once = !record->last_success_lacked_once ||
                     (record->last_run_delays_next != 0 && record->last_run.status == 0);
-    return end_ms > record_last_success_ms(record) && !had_once ? end_ms : 0;
+    return has_run_with_once(record) && end_ms > record->once.done_end_ms && !had_once ? end_ms : 0;
 }
 
 bool record_host_is_absent(const struct record *record, const struct host *host)

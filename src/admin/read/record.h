@@ -68,13 +68,16 @@ void record_parse(struct record *record, const struct reply *fields, int64_t now
                   const struct holder *holder);
 
 /*
- * Returns when the last successful run ended, or 0 if this is unknown. If the name is used with
- * --once, only those runs count.
+ * Returns when the last successful run ended, or 0 if this is unknown. If a run has used the name
+ * with --once, only such runs count. The mark of --unlock --done counts like a successful run.
  */
 int64_t record_last_success_ms(const struct record *record);
 
 /* Returns true if that success is the mark of --unlock --done. */
 bool record_is_marked_as_done(const struct record *record);
+
+/* Returns true if the record has such a mark, even if a later success counts instead. */
+bool record_has_done_mark(const struct record *record);
 
 /* Returns true for a time so far in the future that the server's clock must have been wrong. */
 bool record_is_in_future(const struct record *record, int64_t time_ms);
