@@ -16,8 +16,8 @@ STEPS_PER_UNIT = 3
 HOSTS = ["web-1", "web-10", "db-2.eu-west.example.org", "Anna's laptop"]
 ADMIN = "ops-1.example.org"
 WEIGHTS = {"start": 10, "end_job": 8, "terminate": 1, "kill": 1, "cut_off": 2, "pause": 2, "resume": 2, "unlock": 1.5,
-           "reset": 2, "delete_key": 2.5, "delete_all_keys": 1, "set_foreign_key": 1.2, "switch_one_server": 3,
-           "renew": 3, "pass_time": 0.7}
+           "reset": 2, "forget": 1.5, "delete_key": 2.5, "delete_all_keys": 1, "set_foreign_key": 1.2,
+           "switch_one_server": 3, "renew": 3, "pass_time": 0.7}
 # The phases of a sequence, with the operations that each one prefers.
 RUNS = ["start", "end_job", "terminate", "kill", "cut_off"]
 DISTURBANCES = ["pause", "unlock", "delete_key", "delete_all_keys", "set_foreign_key"]
@@ -138,6 +138,8 @@ class Generator:
             case "unlock" if model.holders or anyway:
                 return (self.random.random() < 0.25,)
             case "reset" if model.record.once or jobs or anyway:
+                return ()
+            case "forget" if model.runs or anyway:
                 return ()
             case "delete_key" if any(one.mode == "exclusive" and not one.is_missing for one in model.holders) or anyway:
                 return ()

@@ -292,6 +292,20 @@ class Model:
             self.outcomes["--reset"] += self.record.attempts > 0
             self.record.reset()
 
+    def forget(self) -> None:
+        self._need_keys()
+        if self.one_is_down:
+            self.admin_status = UNAVAILABLE
+        elif self.holders or self.paused:
+            self.admin_status = HELD
+            self.outcomes["--forget of a name in use"] += 1
+        elif self.one_has_missed or any(run.has_lost for run in self.jobs):
+            raise Ambiguous  # one server may still have a holder, or a job without its lock may still listen
+        else:
+            self.admin_status = 0
+            self.outcomes["--forget"] += bool(self.record.history)
+            self.record = Record()
+
     # --- Servers and other programs ---
 
     def delete_key(self) -> None:

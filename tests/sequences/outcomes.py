@@ -11,5 +11,6 @@ OUTCOMES = [
     "only one server answers", "waiter without a server",
     "lock restored", "job stopped without its lock", "job continues without its lock",
     "all keys deleted", "all keys deleted during a wait", "another program's key",
-    "--pause", "--resume", "--unlock", "--reset", "end of a pause", "end of a delay", "end of a crashed lease",
+    "--pause", "--resume", "--unlock", "--reset", "--forget", "--forget of a name in use",
+    "end of a pause", "end of a delay", "end of a crashed lease",
 ]

@@ -41,6 +41,7 @@ class Once:
     unreported: int = 0
     request: tuple[Run, str, str | None] | None = None  # with its result and refusal; None if it is not certain
     hosts: set[str] = field(default_factory=set)
+    has_later_plain_success: bool = False  # it counts instead of a mark, unless a run has used --once
 
 
 @dataclass
@@ -62,7 +63,8 @@ class Record:
     @property
     def success(self) -> Success | None:
         """Returns the success that counts for --within and the metrics."""
-        return self.once.success if self.once else self.plain_success
+        is_mark_older = self.once and not self.once.hosts and self.once.has_later_plain_success
+        return self.once.success if self.once and not is_mark_older else self.plain_success
 
     @property
     def outcome(self) -> Entry | None:
@@ -72,7 +74,7 @@ class Record:
 
     @property
     def is_failing(self) -> bool | None:
-        success, last = self.success, self.outcome
+        success, last = self.once and self.once.success, self.outcome
         if last and success and success.run is None and not last.has_started_since(success.end):
             return False
         return last.has_failed if last else None
@@ -132,6 +134,8 @@ class Record:
         if not run.options.once_ms:
             if status == 0 and self.last_run is entry:
                 self.plain_success = Success(run, now)
+                if self.once:
+                    self.once.has_later_plain_success = self.once.success is not None and not self.once.success.run
         elif counts:
             self.mark_done(run, now)
         elif run.has_lost and self._requested_once().success:
@@ -143,6 +147,7 @@ class Record:
         once = self.use_once()
         once.success, once.done = Success(run, now), run.requested if run else now
         once.failures = once.doubtful_failures = 0
+        once.has_later_plain_success = False
 
     def reset(self) -> None:
         self.attempts, self.tick = 0, None

@@ -15,6 +15,7 @@ WORDS = {
     "resume": "--resume",
     "unlock": "--unlock --force; with --done: {}",
     "reset": "--reset",
+    "forget": "--forget",
     "delete_key": "the key of the lock is deleted",
     "delete_all_keys": "all keys of the name are deleted",
     "set_foreign_key": "another program sets the key for {} ms",

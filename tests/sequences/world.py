@@ -66,11 +66,10 @@ class World:
         await self._administer("--unlock", "--force", *["--done"] * marks_done)
 
     async def reset(self) -> None:
-        if self.model.one_is_down:
-            words = [*self.route.words(), "--connect-timeout", "100ms", "--reset", self.name]
-            self.admin_status, _ = await self._call(words, ADMIN)
-        else:
-            await self._administer("--reset")
+        await self._administer_all("--reset")
+
+    async def forget(self) -> None:
+        await self._administer_all("--forget")
 
     async def delete_key(self) -> None:
         await self._until_holders_listen()
@@ -116,6 +115,11 @@ class World:
         """Leaves out a server that is down, because the command would wait for it."""
         servers = self.route.words(without_weak=self.model.one_is_down)
         self.admin_status, _ = await self._call([*servers, *words, self.name], host)
+
+    async def _administer_all(self, mode: str) -> None:
+        """For the modes that need every server."""
+        timeout = ["--connect-timeout", "100ms"] * self.model.one_is_down
+        self.admin_status, _ = await self._call([*self.route.words(), *timeout, mode, self.name], ADMIN)
 
     async def _call(self, words: list[str], host: str) -> tuple[int, list[str]]:
         with contextlib.closing(Run(self._words(words), self._environment(host), None)) as run:
