@@ -74,6 +74,8 @@ rewrite_ends_with() {
     rcli acl setuser default resetpass ">$PASSWORD"
     run -0 lock --doctor --password-file "$ROOM/password"
     refute_line_in "$output" '^warning'
+    URL=$URL/2 run -0 lock --doctor --password-file "$ROOM/password" # the server refuses SELECT without a login
+    refute_line_in "$output" '^warning'
     REDISLOCK_URL=${URL/\/\//\/\/job:$PASSWORD@}/3 run -0 "$REDISLOCK_BIN" --doctor
     refute_line_in "$output" '^warning'
     assert_equal "$(REDISCLI_AUTH=$PASSWORD rcli acl log)" ''

@@ -198,6 +198,12 @@ assert_only_daemon_is_left() {
     assert_only_daemon_is_left
 }
 
+@test "with --wait-descendants, the status is 124 if --max-runtime stops the remaining processes" {
+    REDISLOCK_KILL_AFTER=100ms interrupted_job --wait-descendants --max-runtime "$(lease 2000)"
+    reap job 30000
+    assert_status 124
+}
+
 @test "a loss stops the remaining processes" {
     REDISLOCK_KILL_AFTER=100ms interrupted_job
     remains
@@ -256,6 +262,29 @@ wait 130
 END
     assert_status 0
     assert_nothing_locked
+}
+
+# Prints the steps for a terminal on which the command has left the worker `slow`. redislock is frozen until the worker
+# has received ^C, because two pending signals would count as one.
+interrupt_the_rest() {
+    local redislock command
+    started slow
+    read -r redislock command <pids.txt
+    wait_until 10000 test ! -e "/proc/$command"
+    freeze "$redislock"
+    printf '%s\n' 'send \x03'
+    wait_for_line slow '^signal INT'
+    thaw "$redislock"
+    kill -USR1 "$redislock" # it is forwarded after INT
+    wait_for_line slow '^signal USR1'
+    finish slow
+    printf '%s\n' 'timeout 15000' wait
+}
+
+@test "^C reaches the descendants once, also after the end of the command" {
+    run -0 on_pty "$REDISLOCK_BIN" -u "unix://$SOCK" --wait-descendants k -c \
+        'echo $PPID $$ >pids.txt; env --default-signal=INT ./worker slow &' < <(interrupt_the_rest)
+    assert_equal "$(signals_seen slow INT) $(signals_seen slow USR1)" '1 1'
 }
 
 @test "without /proc, the lock is held for the process group of the command" {

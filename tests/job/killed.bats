@@ -21,6 +21,12 @@ setup() {
     done
 }
 
+@test "the signal of --signal causes the warning if redislock has not sent it" {
+    run --separate-stderr lock --signal KILL k -c 'kill -KILL $$'
+    assert_status 137
+    assert_one_line 'killed by signal 9 '
+}
+
 @test "other signals, and a status that only looks like a signal, cause no warning" {
     local line
     for line in 'kill -'{QUIT,INT,HUP,PIPE,USR1,ALRM}' $$' 'trap "kill 0" EXIT' 'exit 137'; do

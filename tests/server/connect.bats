@@ -123,6 +123,12 @@ refute_in() {
     assert_status 0
 }
 
+@test "the password file is not used for a URL that contains a password, even if that is wrong" {
+    printf '%s\n' "$PASSWORD" >"$ROOM/password"
+    REDISLOCK_URL=redis://:hunter3@127.0.0.1:$SECRET_PORT quickly "$REDISLOCK_BIN" --password-file "$ROOM/password" job true
+    assert_status 77
+}
+
 @test "a wrong or missing password and missing permissions exit 77, with advice in one line" {
     local url
     for url in "redis://plain:hunter3@127.0.0.1:$PORT" "redis://nobody:hunter2@127.0.0.1:$PORT" \

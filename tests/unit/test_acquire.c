@@ -113,6 +113,24 @@ static void test_end_of_the_wait(void)
           "a very short wait leaves time to reach the server");
 }
 
+static void test_time_to_reach_the_server(void)
+{
+    const struct {
+        const char *const *arguments;
+        int64_t duration_ms;
+        const char *fact;
+    } cases[] = {
+        {WORDS(RUN), 10 * SECOND_MS, "a run tries for 10 s to reach the server"},
+        {WORDS("-w1h", RUN), HOUR_MS, "with -w, it tries for the whole wait"},
+        {WORDS("-w1h", "--on-error=skip", RUN), HOUR_MS, "also with --on-error skip"},
+        {WORDS("-w1h", "--on-error=run", RUN), 10 * SECOND_MS, "but not with --on-error run"},
+        {WORDS("-w1h", "--connect-timeout=1m", RUN), MINUTE_MS, "or with --connect-timeout"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        CHECK_INT(start(cases[i].arguments, STEPS(DOWN)).duration_ms, cases[i].duration_ms, "%s",
+                  cases[i].fact);
+}
+
 static void test_head_start(void)
 {
     CHECK_INT(start(WORDS(RUN), STEPS(MISSING)).duration_ms, 0, "a free lock is taken at once");
@@ -154,6 +172,7 @@ int main(void)
     fixture_begin();
     test_running_without_a_lock();
     test_end_of_the_wait();
+    test_time_to_reach_the_server();
     test_head_start();
     test_signals();
     fixture_end();

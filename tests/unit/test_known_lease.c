@@ -38,6 +38,13 @@ static void test_outages(void)
     simulated_ms += LEFT_MS + 1;
     missing_holder_note_outage(&waiter, simulated_ms);
     CHECK_INT(missing_holder_left_ms(&waiter), 0, "an outage does not prolong an expired lease");
+
+    waiter = waiter_that_saw_holder();
+    const int64_t sent_ms = simulated_ms + LEFT_MS - 1;
+    simulated_ms += LEFT_MS + SECOND_MS;
+    missing_holder_note_outage(&waiter, sent_ms);
+    CHECK(simulated_ms + missing_holder_left_ms(&waiter) >= sent_ms + TTL_MS,
+          "an outage counts from its start, even if a request hangs beyond the known lease");
 }
 
 static void test_later_replies(void)

@@ -143,6 +143,10 @@ row("a waiter fixes the number",
     given=PAST | lock("4711") | waiting(ANN),
     send=acquire(OUR_SLOT), reply=other_slots(1))
 
+row("a waiter behind a dead one fixes the number",
+    given=PAST | lock("4711") | waiting(ANN, BOB), subscribers=[BOB.channel],
+    send=acquire(OUR_SLOT), reply=other_slots(1))
+
 row("another program and our own entry do not fix the number",
     given=TWO_SLOTS | lock("4711") | waiting(US),
     send=acquire(US), reply=held("4711"))
