@@ -7,10 +7,11 @@ load ../lib/locks
 load ../lib/queue
 load ../lib/record
 
-# assert_outcome TERMINAL PIPE GAUGE: asserts LAST RUN of `job` in 80 columns and in a pipe, and redislock_failing.
+# assert_outcome TERMINAL PIPE GAUGE: asserts LAST RUN of `job` in 80 columns and in a pipe, and redislock_failing. The
+# age after the outcome may be cut.
 assert_outcome() {
     run list_in 80
-    assert_line_output "^job .*[0-9] +$1, [0-9]+m?s ago(;|>|\$)"
+    assert_line_output "^job .*[0-9] +$1, [0-9]"
     run -0 lock --list
     assert_line_output "^job .* 20[0-9-]{8} [0-9:]{8} status $2(;|\$)"
     assert_metric failing "$3"
