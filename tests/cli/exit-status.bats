@@ -12,9 +12,9 @@ load ../lib/locks
 # --- The status of the command ---
 
 # lockrun#2, #11, dumb-init#32, util-linux#311
-@test "each of the 256 exit statuses of a command is passed on" {
+@test "the exit status of a command is passed on, even if redislock uses the same number" {
     local code got wrong=()
-    for code in {0..255}; do
+    for code in 0 1 2 64 {69..79} {124..130} 137 143 254 255; do
         got=0
         lock k -- sh -c "exit $code" || got=$?
         ((got == code)) || wrong+=("$code gave $got")

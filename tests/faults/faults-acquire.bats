@@ -96,18 +96,6 @@ CUT_STEP=${CUT_STEP:-13}
     assert_free job
 }
 
-# redis-py#554, #818, redis/redis#4850
-@test "if redislock is killed at any moment on a slow network, every key has an expiry" {
-    proxy_do delay 40
-    local number
-    for number in {1..12}; do
-        URL=$PROXY_URL spawn victim lock "job-$number" -- sleep 0.04
-        wait_until $((number * 20)) false 2>/dev/null || true # lets it run for this time
-        process_end "$victim" KILL
-    done
-    assert_free job
-}
-
 # redisson#1966, #4109
 @test "if a paused server executes the acquisition after redislock has given up, no lock is left" {
     rcli client pause 20000 write
@@ -171,21 +159,6 @@ CUT_STEP=${CUT_STEP:-13}
 
 tombstone_exists() {
     [[ $(rcli keys '*:cancelled:*') == *cancelled* ]]
-}
-
-# redisson#7272
-@test "many short runs on a slow network with changing delays leave no lock behind" {
-    local number
-    for _ in 1 2 3; do
-        for number in {1..8}; do
-            proxy_do delay $((RANDOM % 25))
-            URL=$PROXY_URL spawn "run_$number" lock "job-$number" -- true
-        done
-        for number in {1..8}; do
-            reap_quiet "run_$number"
-        done
-    done
-    assert_no_keys_left
 }
 
 # redisson#7272

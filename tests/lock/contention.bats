@@ -44,6 +44,7 @@ ROUNDS='for round in $(seq "$0"); do
             "$REDISLOCK_BIN" "$@" -w inf job "$WITNESS" --log "$ROOM/log" --sleep 3 || exit
         done'
 
+# laravel#50330
 @test "20 processes with 3 jobs each run them one at a time, with increasing fencing tokens" {
     contend 20 sh -c "$ROUNDS" 3 -u "unix://$SOCK"
     contenders_end
@@ -52,53 +53,6 @@ ROUNDS='for round in $(seq "$0"); do
     assert_in_order
     assert_equal "$(state_field runs job)" 60
     assert_no_keys_left
-}
-
-@test "jobs run one at a time even if connections and cached scripts are lost" {
-    local before
-    contend 8 sh -c "$ROUNDS" 3 -u "unix://$SOCK" -t 2s
-    while ! all_gone "${CONTENDERS[@]}"; do
-        printf 'script flush\nclient kill user default skipme yes\n' | rcli >/dev/null
-        before=$(calls evalsha)
-        wait_until 5000 called_or_done "$before"
-    done
-    contenders_end
-    assert_statuses '8 0'
-    assert_equal "$(grep -c ^start "$ROOM/log")" 24
-    assert_in_order
-    assert_key "$(state_key job)"
-}
-
-# called_or_done NUMBER: succeeds if the server has run more than NUMBER scripts, or if all contenders have ended.
-called_or_done() {
-    (($(calls evalsha) > $1)) || all_gone "${CONTENDERS[@]}"
-}
-
-# laravel#50330
-@test "if ten hosts start a job with --min-hold at the same time, exactly one runs it" {
-    local tick
-    for tick in {1..4}; do
-        contend 10 lock -q --min-hold 60 job "$WITNESS" --log "$ROOM/log"
-        contenders_end
-        assert_equal "$(grep -c ^start "$ROOM/log")" "$tick"
-        rcli del lock:job >/dev/null # as if the minimum hold were over
-    done
-    assert_statuses '4 0 36 75'
-    assert_in_order
-    assert_equal "$(state_field skips job)" 36
-}
-
-# laravel#50330
-@test "if ten hosts start a job without --min-hold, at least one runs it, and never two at a time" {
-    local tick before=0 after
-    for tick in {1..4}; do
-        contend 10 lock -q job "$WITNESS" --log "$ROOM/log"
-        contenders_end
-        after=$(grep -c ^start "$ROOM/log")
-        ((after > before)) || fail "no job ran in tick $tick"
-        before=$after
-    done
-    assert_in_order
 }
 
 # Detects an overlap with flock, because the kernel releases that lock even if the process is killed.

@@ -60,7 +60,7 @@ assert_theirs() {
     local ours
     ours=$(rcli get lock:job)
     let_go first
-    for value in '' ' ' 1 $'two\nlines' $'\xff\xfe\x01' "$(printf 'x%.0s' {1..100000})" \
+    for value in '' ' ' 1 $'two\nlines' $'\xff\xfe\x01' "$(printf %0100000d 0)" \
         redislock1 redislock1: redislock1:::::::::: "${ours%:*}" "$ours:x" "$ours " "x$ours" \
         "${ours/:held:/:stolen:}" "${ours/redislock1:??/redislock1:}" "${ours/redislock1/redislock2}"; do
         printf %s "$value" | rcli -x set lock:job >/dev/null

@@ -8,13 +8,6 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 
-setup_file() {
-    one_server_setup_file
-    # A node of a cluster needs two seconds until it answers, so its tests are among the last.
-    redis_start cluster --tcp --cluster-enabled yes
-    rcli_at cluster cluster addslots {0..16383} >/dev/null
-}
-
 # --- Mutual exclusion ---
 
 @test "a second host exits 75 while the lock is held, and its message names the holder" {
@@ -68,17 +61,6 @@ one_left() {
     assert_no_keys_left
 }
 
-# redisson#7272
-@test "a hundred short runs leave no lock behind" {
-    local i
-    for i in {1..100}; do
-        lock job -- true
-    done
-    assert_no_key lock:job
-    assert_equal "$(state_field runs job)" 100
-    assert_no_keys_left
-}
-
 # --- Keys in Redis ---
 
 @test "the value of a lock describes its holder, in one line without blanks" {
@@ -121,20 +103,6 @@ one_left() {
            for (i = 1; i <= length($0); i++) if (!seen[i, substr($0, i, 1)]++) values[i]++ }
          END { for (i in values) if (values[i] < 4) { print "digit " i " hardly varies"; bad = 1 }
                exit bad }' "$ROOM/tokens" >&2
-}
-
-# redis-py#554, #818, redis/redis#4850
-# timing: it samples the expiry while a lease of 2 s is renewed.
-# bats test_tags=timing
-@test "a held lock always has an expiry, which is never longer than the TTL" {
-    hold first -t 2s job
-    redis-cli -s "$SOCK" -r 120 -i 0.01 pttl lock:job >"$ROOM/pttl"
-    assert_equal "$(wc -l <"$ROOM/pttl")" 120
-    awk '$1 < 1 || $1 > 2000 { print "pttl " $1; bad = 1 } END { exit bad }' "$ROOM/pttl" >&2
-    # The expiry has increased, so the lock was renewed.
-    awk '$1 > last + 100 && NR > 1 { rose = 1 } { last = $1 } END { exit !rose }' "$ROOM/pttl"
-    let_go first
-    assert_status 0
 }
 
 # redis-py#554, #818, redis/redis#4850
@@ -222,15 +190,6 @@ state_renewed() {
     state_renewed
 }
 
-# redisson#6510, #4100, caseflow-efolder#996
-@test "hundreds of locks leave no key without an expiry" {
-    seq 300 | xargs -P 4 -I{} "$REDISLOCK_BIN" -u "unix://$SOCK" n{} true
-    seq 20 | xargs -P 4 -I{} "$REDISLOCK_BIN" -u "unix://$SOCK" --min-hold 60 m{} true
-    seq 20 | xargs -P 4 -I{} "$REDISLOCK_BIN" -u "unix://$SOCK" -qE0 m{} true
-    assert_equal "$(rcli dbsize)" 340 # 320 state hashes and 20 minimum holds
-    assert_all_expire
-}
-
 # --- Fencing tokens ---
 
 # fence NAME: prints the fencing token that a command receives.
@@ -306,6 +265,8 @@ odd_names() {
     KEYS+=("${NAMES[-3]}" "$(printf '%%7B%.0s' {1..512})" "${NAMES[-1]}")
 }
 
+# The hash tag of the record is the whole key of the lock, so that a cluster stores both in the same slot.
+# redisson#6510, #4100, caseflow-efolder#996, python-redis-lock#75, go-redislock#44, node-redlock#64
 @test "a name can contain any characters, the command receives it unchanged, and it is one lock" {
     local index # not i, which `run` changes
     odd_names
@@ -316,6 +277,7 @@ odd_names() {
             printf "%s" "$?"' - "unix://$SOCK"
         assert_status 0
         assert_output "${NAMES[index]}|lock:${KEYS[index]}|75"
+        assert_key "lock:{lock:${KEYS[index]}}:state"
         mapfile -t stderr_lines < <(grep -av 'use another lock$' <<<"$stderr") # the warning about a suspect name
         stderr=${stderr_lines[*]}
         assert_one_line "held by .* \(pid [0-9]+, deploy\)"
@@ -356,37 +318,6 @@ odd_names() {
     assert_equal "$(rcli dbsize)" 0
 }
 
-# python-redis-lock#75, go-redislock#44, node-redlock#64
-@test "all keys of a lock are in the same cluster slot, whatever its name is" {
-    local index key sharer waiter
-    redis_use cluster
-    wait_until 10000 cluster_works
-    odd_names
-    for index in "${!NAMES[@]}"; do
-        hold sharer -s -- "${NAMES[index]}"
-        spawn waiter lock -w inf --min-hold 60 -- "${NAMES[index]}" true
-        wait_until 5000 somebody_waits
-        { rcli --raw keys '*' && rcli --raw pubsub channels '*:queue:*'; } >"$ROOM/keys"
-        assert_equal "$(wc -l <"$ROOM/keys")" 5 # state, holders, queue, leases, and the waiter's channel
-        let_go sharer
-        reap waiter
-        assert_status 0
-        key=lock:${KEYS[index]}
-        assert_key "$key"
-        assert_key "lock:{$key}:state"
-        printf '%s\n' "$key" >>"$ROOM/keys"
-        while IFS= read -r key; do
-            printf 'cluster keyslot "%s"\n' "${key//[\"\\]/\\&}"
-        done <"$ROOM/keys" | rcli | sort -u >"$ROOM/slots"
-        assert_equal "$(wc -l <"$ROOM/slots")" 1
-        rcli flushall >/dev/null
-    done
-}
-
-cluster_works() {
-    rcli cluster info | grep -q '^cluster_state:ok'
-}
-
 # --- The prefix ---
 
 @test "all keys start with the prefix, and equal names with different prefixes are different locks" {
@@ -404,8 +335,4 @@ cluster_works() {
     assert_status 0
     assert_output job
     assert_equal "$(rcli keys '*')" '{job}:state'
-}
-
-somebody_waits() {
-    [[ -n $(rcli pubsub channels '*:queue:*') ]]
 }

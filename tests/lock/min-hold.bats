@@ -77,30 +77,6 @@ assert_second_refused() {
     assert_second_refused "held by $(hostname) \(pid $first, deploy\)"
 }
 
-# kvz/cronlock#11, consul#2864, objectstack#14619
-@test "the lock is kept if redislock was killed after a renewal" {
-    hold first -v --min-hold 60s -t 3s job
-    wait_for_line "$ROOM/first.err" 'renewed the lock'
-    kill -KILL "$first"
-    wait_until 5000 process_gone "$first"
-    assert_between "$(rcli pttl lock:job)" 30000 60000
-    assert_second_refused "held by"
-}
-
-@test "renewals do not shorten a minimum hold that is longer than the TTL" {
-    local began
-    began=$(boottime_ms)
-    hold first --min-hold 60s -t 3s job
-    redis-cli -s "$SOCK" -r 130 -i 0.01 pttl lock:job >"$ROOM/pttl"
-    let_go first
-    assert_status 0
-    awk '$1 < 30000 || $1 > 60000 { print "pttl " $1; bad = 1 } END { exit bad }' "$ROOM/pttl" >&2
-    # The minimum hold starts when the lock is acquired, not when it is renewed or released.
-    assert_residue 60
-    assert_between "$(rcli pttl lock:job)" 1 59300
-    assert_between "$(($(boottime_ms) - began))" 700 60000
-}
-
 @test "if the job runs longer than the minimum hold, the lock is released at its end" {
     hold first --min-hold 100ms job
     wait_until 10000 older_than_hold

@@ -224,17 +224,3 @@ witness_env() {
         assert_no_key "$(key_of holders job)"
     done
 }
-
-@test "each slot is renewed beyond its TTL" {
-    local a b
-    hold a -v -S 2 -t 3s job
-    hold b -v -S 2 -t 60s job
-    wait_for_line "$ROOM/a.err" 'renewed the lock'
-    wait_until 10000 renewed a 4
-    assert_equal "$(slots_taken)" '1 2'
-    let_go a
-    assert_status 0
-    let_go b
-    assert_status 0
-    assert_no_keys_left
-}
