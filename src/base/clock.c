@@ -4,7 +4,6 @@
 #include "base/clock.h"
 
 #include <limits.h>
-#include <poll.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -85,9 +84,15 @@ struct deadline deadline_sooner(struct deadline deadline, int64_t at_ms)
 
 enum failure deadline_wait(int fd, short events, const struct deadline *deadline)
 {
+    struct pollfd waits[2] = {[1] = {fd, events, 0}};
+    return deadline_poll(waits, 2, deadline);
+}
+
+enum failure deadline_poll(struct pollfd *waits, nfds_t count, const struct deadline *deadline)
+{
+    waits[0] = (struct pollfd){deadline->wake_fd, POLLIN, 0};
     for (;;) {
-        struct pollfd waits[2] = {{deadline->wake_fd, POLLIN, 0}, {fd, events, 0}};
-        int ready = poll(waits, 2, clock_poll_timeout(deadline->at_ms));
+        int ready = poll(waits, count, clock_poll_timeout(deadline->at_ms));
         if (ready > 0 && waits[0].revents != 0)
             return FAILURE_INTERRUPTED;
         if (ready > 0)

@@ -7,6 +7,7 @@
 #ifndef REDISLOCK_BASE_CLOCK_H
 #define REDISLOCK_BASE_CLOCK_H
 
+#include <poll.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -65,6 +66,9 @@ struct deadline deadline_sooner(struct deadline deadline, int64_t at_ms);
  * the last one if wake_fd is readable too, so that a stream of replies cannot hide a signal.
  */
 enum failure deadline_wait(int fd, short events, const struct deadline *deadline);
+
+/* Does the same for several descriptors, from `waits[1]` on. It uses `waits[0]` for wake_fd. */
+enum failure deadline_poll(struct pollfd *waits, nfds_t count, const struct deadline *deadline);
 
 /*
  * Attempts that are repeated until a deadline:

@@ -11,8 +11,8 @@ run-chaos: $(program) $(chaos_tools)
 	tests/chaos/run --seconds '$(or $(SECONDS),60)' $(if $(SEED),--seed '$(SEED)') \
 		--program '$(program)' --tools '$(BUILD)/chaos'
 
-trouble: ## count the second jobs of --once after restarts, outages and signals (2 minutes)
-	@tools/deps check
+trouble: ## count second and stopped jobs after restarts, outages and signals (4 minutes)
+	@tools/deps heavy
 	@$(MAKE) --no-print-directory $(program)
 	tests/chaos/trouble --program '$(program)'
 
