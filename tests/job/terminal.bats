@@ -377,6 +377,10 @@ line $L k -- bash --norc -ic 'suspend; exit 7'
 expect Stopped
 line fg; echo "status $?"
 expect status 7
+line $L k -- bash -c 'bash --norc -ic "kill -STOP $$; until [ -e $LOG.go ]; do sleep 0.02; done; exit 8"; exit'
+expect Stopped
+line : >$LOG.go; fg; echo "status $?"
+expect status 8
 line exit
 wait 0
 END
