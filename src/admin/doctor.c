@@ -59,7 +59,7 @@ static void examine_primary(struct examination *examination, struct server *serv
     struct test_lock test;
     make_test_lock(&test, examination, url, hash_slot);
     doctor_server_examine(doctor, server, url);
-    doctor_server_examine_access(doctor, settings, test.key);
+    doctor_server_examine_access(doctor, server, settings, test.key);
     bool has_clock = doctor_server_examine_clock(doctor, server, test.key);
     if (!examination->has_lease || !doctor_locks_try(doctor, &test.settings, "an exclusive lock"))
         return;

@@ -92,7 +92,7 @@ enum failure {
 };
 
 /* The advice if a remedy would change the server, which other programs may use too. */
-#define ADVICE_OWN_SERVER "give redislock a server of its own (docs/setup.md)"
+#define ADVICE_OWN_SERVER "give redislock a dedicated server (docs/setup.md)"
 
 struct failure_info {
     bool is_temporary; /* it may pass by itself, so try again */

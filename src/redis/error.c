@@ -43,6 +43,7 @@ static const struct row table[] = {
     {"NOAUTH", FAILURE_NO_PASSWORD, true},
     {"WRONGPASS", FAILURE_WRONG_PASSWORD, false},
     {"NOPERM", FAILURE_NO_PERMISSION, true},
+    {"NOPUBSUB", FAILURE_DENIED, true}, /* our own scripts: the server lacks the command */
     {"DENIED", FAILURE_PROTECTED_MODE, false},
     {"ERR ACL failure in script", FAILURE_NO_PERMISSION, false}, /* 7.2 */
     {"can't run this command", FAILURE_NO_PERMISSION, true},     /* 7.0, inside a script */

@@ -130,8 +130,7 @@ static enum failure note_refused_transaction(struct server *server, const struct
     enum failure failure = server_note_refusal(server, error);
     if (!has_ended) /* the connection may be subscribed, or in the transaction */
         server_disconnect(server);
-    return failure == FAILURE_NONSENSE || failure == FAILURE_NO_PERMISSION ? FAILURE_DENIED
-                                                                           : failure;
+    return failure == FAILURE_NONSENSE ? FAILURE_DENIED : failure;
 }
 
 static enum failure run_and_subscribe(struct server *server, const struct client_command *script,

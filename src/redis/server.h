@@ -39,6 +39,9 @@ void server_close(struct server *server);
 /* Returns the URL without the password, for messages. */
 const char *server_address(const struct server *server);
 
+/* Returns the TCP port of the last connection, also behind a Sentinel or in a cluster. */
+int server_port(const struct server *server);
+
 /*
  * Returns true if the other nodes of a cluster may be used. A server must not direct a login or a
  * vote to an address of its choice, so these require redis+cluster://.

@@ -17,7 +17,7 @@ load ../lib/servers
     refute_line_in "$output" flush
     rcli set cache:page 1
     run -0 lock --doctor
-    assert_line_output '^warning .*flushed 2 time.*a server of its own'
+    assert_line_output '^warning .*flushed 2 time.*a dedicated server'
     rcli acl setuser blind on '>secret' allkeys +@all -scan
     REDISCLI_AUTH=secret run -0 lock --user blind --doctor
     assert_line_output '^warning .*flushed 2 time.*cannot check.*allow \+scan'

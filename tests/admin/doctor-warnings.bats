@@ -6,7 +6,7 @@ load ../lib/common
 load ../lib/servers
 load ../lib/trouble
 
-OWN_SERVER='give redislock a server of its own \(docs/setup\.md\)$'
+OWN_SERVER='give redislock a dedicated server \(docs/setup\.md\)$'
 OPEN="^warning +everybody who can reach this server can access the locks.*$OWN_SERVER"
 
 setup() {
@@ -34,7 +34,7 @@ rewrite_ends_with() {
     return 1
 }
 
-@test "--doctor warns while the append-only file cannot be created" {
+@test "--doctor warns while the append-only file cannot be created, but not after a failed rewrite" {
     need prlimit
     trap '' XFSZ
     redis_start --logfile /dev/null --rdbcompression no
@@ -51,6 +51,11 @@ rewrite_ends_with() {
     run -0 lock --doctor
     refute_line_in "$output" '^warning'
     assert_line_output '^ok +locks survive a restart'
+
+    rcli setrange data 100000 x # short in the file that is in use, but too long for a new one
+    wait_until 10000 rewrite_ends_with err
+    run -0 lock --doctor
+    refute_line_in "$output" '^warning'
 }
 
 @test "--doctor warns about a failed write to the append-only file only if the file is in use" {
@@ -91,7 +96,7 @@ rewrite_ends_with() {
     assert_line_output "$OPEN"
 }
 
-@test "--doctor warns unless the server requires a client certificate" {
+@test "--doctor warns unless the server requires a client certificate, and has no other port" {
     need openssl
     CERTS=$ROOM
     authority ca
@@ -105,6 +110,34 @@ rewrite_ends_with() {
     rcli config set tls-auth-clients yes
     run -0 lock --doctor "$@"
     refute_line_in "$output" '^warning'
+
+    local port
+    free_port port
+    rcli config set port "$port"
+    acl_user
+    run -0 lock --doctor "$@"
+    assert_line_output "^warning +only a client certificate protects the locks, and the server's port $port may need no login"
+    as_user run -0 lock --doctor "$@"
+    assert_line_output "^warning .* port $port may need no login"
+    rcli acl setuser default resetkeys
+    as_user run -0 lock --doctor "$@"
+    refute_line_in "$output" '^warning'
+}
+
+@test "--doctor counts a redirection as access without a login" {
+    talker_start --tcp --repeat-last 'when GET reply -MOVED 1 127.0.0.1:1' 'reply +OK'
+    URL=$TALKER_URL run lock --doctor
+    assert_line_output "$OPEN"
+}
+
+@test "--doctor does not blame permissions if the server lacks a command of pub/sub" {
+    local command
+    for command in SUBSCRIBE PUBLISH; do
+        redis_start "$command" --rename-command "$command" ''
+        redis_use "$command"
+        run -0 lock --doctor
+        assert_line_output '^warning +waiters poll, because the server refuses pub/sub'
+    done
 }
 
 @test "--doctor finds a primary that needs no login behind a Sentinel" {
@@ -153,7 +186,7 @@ rewrite_ends_with() {
     refute_line_in "$output" 'every job'
 }
 
-@test "for an application's cache, the advice of every warning is a server of its own" {
+@test "for an application's cache, the advice of every warning is a dedicated server" {
     tcp_start --maxmemory 100mb --maxmemory-policy allkeys-lru
     rcli flushdb
     rcli set cache:page 1

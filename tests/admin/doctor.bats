@@ -159,7 +159,7 @@ works() {
         rcli config set maxmemory-policy "$policy" >/dev/null
         doctor
         assert_status 0
-        verdict warning "maxmemory-policy $policy can delete locks.*: give redislock a server of its own"
+        verdict warning "maxmemory-policy $policy can delete locks.*: give redislock a dedicated server"
     done
     rcli config set maxmemory-policy noeviction >/dev/null
     rcli config set maxmemory 500kb >/dev/null
@@ -283,7 +283,7 @@ END
     redis_use few
     if ! rcli info server | grep -q '^redis_version:6'; then # which ignores this setting for scripts
         doctor --connect-timeout 300ms
-        verdict failure 'NOREPLICAS .*; start the missing replicas, or give redislock a server of its own'
+        verdict failure 'NOREPLICAS .*; start the missing replicas, or give redislock a dedicated server'
     fi
     rcli config set min-replicas-to-write 0 >/dev/null
     doctor --connect-timeout 300ms --wait-replicas 1

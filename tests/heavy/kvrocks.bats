@@ -92,7 +92,7 @@ await_channel() {
     run --separate-stderr lock --doctor
     assert_status 0
     assert_line_output '^ok +Kvrocks [0-9.]+, compatible with Redis'
-    assert_line_output '^warning +waiters poll'
+    assert_line_output '^warning +waiters poll, because the server refuses'
     assert_line_output '^ok +a new run can wake a holder'
     assert_line_output '^ok +a shared lock can be acquired'
 }

@@ -59,7 +59,7 @@ END
     run --separate-stderr lock --doctor
     assert_status 0
     assert_line_output '^warning .*this is a proxy such as twemproxy'
-    assert_line_output '^warning .*waiters poll'
+    assert_line_output '^warning +waiters poll, because the server refuses'
     assert_line_output '^warning .*holders cannot be woken'
     assert_line_output '^ok .*an exclusive lock can be acquired'
     assert_line_output '^ok .*a shared lock can be acquired'

@@ -117,7 +117,7 @@ END
     refuse 77 NOAUTH 'reply -NOAUTH Authentication required.'
     refuse 77 NOPERM "reply -NOPERM this user has no permissions to run the 'evalsha' command"
     # The message contains only the first sentence of the reply.
-    refuse 77 'default user; give redislock a server of its own' 'last -DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. In this mode connections are only accepted from the loopback interface.\r\n'
+    refuse 77 'default user; give redislock a dedicated server' 'last -DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. In this mode connections are only accepted from the loopback interface.\r\n'
     refuse 77 NOAUTH 'last -ERR Protocol error: unauthenticated multibulk length\r\n'
     refuse 77 NOAUTH 'last -ERR Protocol error: unauthenticated bulk length\r\n'
     refuse 77 "can't run this command" \

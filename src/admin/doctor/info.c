@@ -159,7 +159,8 @@ static void examine_persistence(const struct reply *info)
         doctor_warn("a restart of the server can delete locks, pauses and the records of "
                     "--once: " ADVICE_OWN_SERVER);
     else if (reports_error(info, "aof_last_write_status") ||
-             reports_error(info, "aof_last_bgrewrite_status"))
+             (reports_error(info, "aof_last_bgrewrite_status") &&
+              doctor_info_number(info, "aof_current_size") == 0)) /* otherwise the old file works */
         doctor_warn(
             "the append-only file could not be written, so a restart can delete the keys of "
             "all programs: free space on the server's disk, and read its log");

@@ -109,8 +109,8 @@ static void try_waiting(struct trial *trial)
                         "+subscribe +unsubscribe +publish +pubsub and the channels %s*",
                         trial->settings.prefix);
         else
-            doctor_warn("waiters poll, because the server refuses pub/sub in transactions, so a "
-                        "job can start about two seconds late");
+            doctor_warn("waiters poll, because the server refuses pub/sub in transactions or "
+                        "scripts, so a job can start about two seconds late");
     }
     lock_close(other);
 }

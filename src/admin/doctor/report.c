@@ -62,7 +62,7 @@ static const char *const advice_table[FAILURE_COUNT] = {
         "use a --prefix that no other program uses, such as lock:cron:, on all hosts",
     [FAILURE_NOT_ATOMIC] = "use Redis or Valkey",
     [FAILURE_SCRIPT_CHECK] =
-        "give redislock an instance of its own, and set script_check_enable to 0 there",
+        "give redislock a dedicated instance, and set script_check_enable to 0 there",
 
     [FAILURE_READONLY] = "use the primary in --url",
     [FAILURE_PRIMARY_DOWN] = "use the primary in --url",

@@ -19,9 +19,10 @@ void doctor_server_examine(struct doctor *doctor, struct server *server, const s
 
 /*
  * Warns if a second connection, without the login and the client certificate of `settings`, can
- * read `key`. It must be the key of a lock that this server would store.
+ * read `key`, or if another port may allow this. `server` was opened with `settings`, and would
+ * store the lock with this key.
  */
-void doctor_server_examine_access(const struct doctor *doctor,
+void doctor_server_examine_access(const struct doctor *doctor, struct server *server,
                                   const struct server_settings *settings, const char *key);
 
 /*
