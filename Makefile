@@ -104,10 +104,10 @@ link := $(CC) $(if $(static),-static -no-pie,-pie) -pthread -Wl,-z,relro -Wl,-z,
 libraries := $(call library,hiredis,libhiredis.a) $(call library,libsodium,libsodium.a) \
 	$(if $(static),$(shell $(PKG_CONFIG) --static --libs openssl)) -ldl
 
-# `make install` uses the flags of the last build, so it installs what was built.
+# `make install` uses the flags of the last build, so it installs what was built, but without the assertions of tests/run.
 flags := $(BUILD)/flags
 ifeq ($(MAKECMDGOALS) $(wildcard $(flags)),install $(flags))
-compile := $(shell sed -n 's/^compile: //p' $(flags))
+compile := $(subst -DREDISLOCK_ASSERT,$(assertions),$(shell sed -n 's/^compile: //p' $(flags)))
 link := $(shell sed -n 's/^link: //p' $(flags))
 libraries := $(shell sed -n 's/^libraries: //p' $(flags))
 endif
@@ -176,6 +176,9 @@ endif
 
 # --- Install ------------------------------------------------------------------------------------------
 
+# Succeeds if DOCDIR is the default, and cannot be written. A user may name only the other directories.
+skips_documents = [ '$(origin DOCDIR)' = file ] && ! { $(1) && [ -w '$(DESTDIR)$(DOCDIR)' ]; } 2>/dev/null
+
 # The documents keep their directories and get a copy of the manual pages, so that their links work. The tests are not
 # installed, so links to them become text.
 install: all
@@ -185,9 +188,12 @@ install: all
 	for manual in $(manuals); do \
 		$(INSTALL) -D -m 644 "$$manual" '$(DESTDIR)$(MANDIR)'/man"$${manual##*.}/$${manual#man/}" || exit; \
 	done
+	@if $(call skips_documents,$(INSTALL) -d '$(DESTDIR)$(DOCDIR)'); then \
+		echo 'the documents are not installed, because $(DESTDIR)$(DOCDIR) is not writable; set DOCDIR' >&2; exit 0; \
+	fi; \
 	for document in $(documents); do \
 		$(INSTALL) -D -m 644 "$$document" '$(DESTDIR)$(DOCDIR)'/"$$document" || exit; \
-	done
+	done; \
 	cd '$(DESTDIR)$(DOCDIR)' && sed -i -E 's,\[([^]]*)\]\((\.\./)*tests/[^)]*\),\1,g' $(filter %.md,$(documents))
 	$(INSTALL) -m 644 completions/redislock.bash '$(DESTDIR)$(BASHDIR)/redislock'
 	$(INSTALL) -m 644 completions/_redislock '$(DESTDIR)$(ZSHDIR)/_redislock'
@@ -199,7 +205,7 @@ uninstall:
 	for manual in $(manuals); do \
 		rm -f '$(DESTDIR)$(MANDIR)'/man"$${manual##*.}/$${manual#man/}" || exit; \
 	done
-	for document in $(documents); do rm -f '$(DESTDIR)$(DOCDIR)'/"$$document" || exit; done
+	$(call skips_documents,true) || for document in $(documents); do rm -f '$(DESTDIR)$(DOCDIR)'/"$$document" || exit; done
 	(cd '$(DESTDIR)$(DOCDIR)' && rmdir -p $(filter-out ./,$(sort $(dir $(documents))))) 2>/dev/null || true
 	rmdir '$(DESTDIR)$(MODULEDIR)' '$(DESTDIR)$(DOCDIR)' 2>/dev/null || true
 

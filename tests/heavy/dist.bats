@@ -72,6 +72,16 @@ installed() {
     readelf -n "$ROOM/root/opt/bin/redislock" | grep -q 'Build ID: 12345678'
 }
 
+@test "make install does not install a program with the assertions of the tests" {
+    local build=(BUILD="$ROOM/build" TLS=0 CFLAGS=-O0 -j2)
+    make_in "$ROOT" "${build[@]}" ASSERT=0
+    cp "$ROOM/build/redislock" "$ROOM/plain"
+    make_in "$ROOT" "${build[@]}" ASSERT=1
+    run ! cmp -s "$ROOM/plain" "$ROOM/build/redislock"
+    make_in "$ROOT" "${build[@]}" ASSERT=0 install DESTDIR="$ROOM/root"
+    cmp "$ROOM/plain" "$ROOM/root/usr/local/bin/redislock"
+}
+
 @test "PREFIX sets where the TLS module is installed and where the program looks for it" {
     make_in "$SHORT" install PREFIX=/usr DESTDIR="$ROOM/root"
     [ "$(installed "$ROOM/root")" = "./usr/bin/redislock

@@ -90,6 +90,25 @@ directories=(BINDIR=/b MANDIR=/m DOCDIR=/doc/redislock BASHDIR=/c/bash ZSHDIR=/c
     [ "$(files)" = "" ]
 }
 
+@test "the documents are skipped with a message if only the default of DOCDIR is not writable" {
+    local ordinary=() own=(BINDIR=/b MANDIR=/m BASHDIR=/c/bash ZSHDIR=/c/zsh FISHDIR=/c/fish)
+    ((EUID != 0)) || ordinary=(setpriv --bounding-set -dac_override)
+    make() { "${ordinary[@]}" env make "$@"; }
+    mkdir -p "$AT/usr/local/share"
+    chmod a-w "$AT/usr/local/share"
+    run -0 --separate-stderr run_make install "${own[@]}"
+    [[ $stderr == 'the documents are not installed'*'set DOCDIR' ]]
+    [ -f "$AT/c/fish/redislock.fish" ]
+    run -2 run_make install "${own[@]}" DOCDIR=/usr/local/share/mine
+
+    chmod u+w "$AT/usr/local/share"
+    install -D /dev/null "$AT/usr/local/share/doc/redislock/README.md" # of the administrator
+    chmod a-w "$AT/usr/local/share/doc/redislock"
+    run run_make uninstall "${own[@]}"
+    chmod u+w "$AT/usr/local/share/doc/redislock"
+    [ "$status $(files)" = '0 ./usr/local/share/doc/redislock/README.md' ]
+}
+
 @test "DESTDIR may contain blanks and quotes" {
     AT="$BATS_TEST_TMPDIR/a \"place\" of its own"
     run_make install
