@@ -1,6 +1,6 @@
 /*
- * Starts the watchdog process with clone(CLONE_VM), so it shares redislock's memory. fork(2) copies
- * the page tables, which takes 11% of a short run. This takes 3%. The process also shares errno
+ * Starts the watchdog process with clone(CLONE_VM), so it shares redislock's memory. fork(2) would
+ * copy the page tables, which is slower (docs/decisions/watchdog.md). The process also shares errno
  * with the main thread. So until the kill timer expires, it makes no system call that can fail.
  */
 #include "job/watchdog.h"

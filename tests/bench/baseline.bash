@@ -29,11 +29,11 @@ goals_baseline() {
         "$bin" -u "${urls[-1]}" --acquire -t 1h new-busy >/dev/null
     done
     compare_versions 0 job
-    goal "run / version $baseline_version" "$wall" 1.05
-    goal "server's time for a run / version $baseline_version" "$cost" 1.03
+    goal "run / version $baseline_version" "$wall" 1.02
+    goal "server's time for a run / version $baseline_version" "$cost" 1.02
     compare_versions 75 busy
     goal "exit because the lock is held / version $baseline_version" "$wall" 1.05
     goal "memory of a run / version $baseline_version" "$(ratio "$(median_peak 101 "$bin" -u "${urls[0]}" new-job true)" \
-        "$(median_peak 101 "$baseline" -u "${urls[0]}" old-job true)" 3)" 1.10
+        "$(median_peak 101 "$baseline" -u "${urls[0]}" old-job true)" 3)" 1.02
     kill "${pids[@]}"
 }

@@ -1,8 +1,15 @@
 # Section goals, which measures the table of docs/performance.md and prints it in Markdown.
 
+# rounded WHAT VALUE: keeps two digits. Times vary more, and keep only one, unless that is a 1.
+rounded() {
+    local digits=2
+    [[ ! $1 =~ ,\ (µs|ms|s)$ || $2 =~ ^[0.]*1 ]] || digits=1
+    awk -v value="$2" -v format="%.${digits}g" 'BEGIN { print sprintf(format, value) + 0 }'
+}
+
 # figure WHAT VALUE [LIMIT]: adds a row to the table, and checks its goal
 figure() {
-    figures+=("| $1 | $2 |")
+    figures+=("| $1 | $(rounded "$1" "$2") |")
     [[ -z ${3-} ]] || goal "$@"
 }
 
@@ -28,6 +35,7 @@ compare_with_flock() {
 
 goals_run() {
     compare_with_flock -x 0 0 job
+    figure "flock, ms" "$(ratio "$(value flock 2)" 1000 1)"
     figure "run of true, ms" "$(ratio "$(value redislock 2)" 1000 1)"
     ratio_figure "run / flock" redislock 6
     [[ -z ${REDISLOCK_STATIC-} ]] || ratio_figure "run of the static program / flock" static 6
@@ -80,6 +88,18 @@ goals_record() {
     figure "full record of a name in Redis, kB" "$(ratio "$bytes" 1000 1)" 6
 }
 
+# Has the settings of docs/setup.md: a certificate of its own, a user with a password file, and a host name.
+goals_setup() {
+    local secure certificate
+    tls_server || return 0
+    (umask 077 && echo secret >"$room/password")
+    redis-cli --tls --cacert "$certificate.crt" -p "$secure" acl setuser cron on '>secret' '~lock:*' '&lock:*' +@all >/dev/null
+    "$tools/pairs" -n "$rounds" --- flock "$flock" "$room/job" true --- redislock "$bin" -u "rediss://localhost:$secure" \
+        --cacert "$certificate.crt" --user cron --password-file "$room/password" job true >"$room/pairs"
+    figure "run with TLS, --cacert and a login, ms" "$(ratio "$(value redislock 2)" 1000 1)"
+    ratio_figure "run with TLS, --cacert and a login / flock" redislock 6
+}
+
 # The server's certificate is added to a copy of the system's store, which only a mount namespace sees.
 goals_tls() {
     local secure certificate store=$room/certs
@@ -93,11 +113,9 @@ goals_tls() {
     cp "$certificate.crt" "$store/$(openssl x509 -hash -noout -in "$certificate.crt").0"
     local run=("$bin" -u "rediss://127.0.0.1:$secure")
     env -u SSL_CERT_FILE -u SSL_CERT_DIR unshare -rm sh -c 'mount --bind "$0" /etc/ssl/certs && exec "$@"' "$store" \
-        "$tools/pairs" -n $((2 * slow_rounds)) -r 2 --- cacert "${run[@]}" --cacert "$certificate.crt" job true \
-        --- redis-cli redis-cli --tls -p "$secure" ping --- system "${run[@]}" job true >"$room/pairs"
-    figure "TLS run with the system's certificates, ms" "$(ratio "$(value system 2)" 1000 1)"
-    ratio_figure "TLS run / the same with --cacert" system 6 1.15
-    ratio_figure "TLS run / redis-cli --tls ping" system 8
+        "$tools/pairs" -n $((2 * slow_rounds)) --- cacert "${run[@]}" --cacert "$certificate.crt" job true \
+        --- system "${run[@]}" job true >"$room/pairs"
+    ratio_figure "TLS run with the system's certificates / with --cacert" system 6 1.15
 }
 
 # Counts round trips by the time that the distance adds, because the replies to one batch may arrive in several parts.
@@ -146,6 +164,7 @@ section_goals() {
     local figures=() goal_rounds=$((4 * rounds))
     printf '\n%s\n' "goals: A / B is the ratio of A to B"
     goals_run
+    goals_setup
     goals_requests
     goals_held
     if [[ -n $baseline ]]; then

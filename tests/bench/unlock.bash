@@ -17,11 +17,9 @@ unlock_remove() {
     "${@:2}" "$1" </dev/null >/dev/null
 }
 
-# unlock_median_ms PROGRAM: prints "no TERM" if one of the jobs is still running
 unlock_median_ms() {
     local job times=()
-    for job in "$room/unlock-$1"-{1..9}; do
-        [[ -s $job.term ]] || { echo "no TERM" && return; }
+    for job in "$room"/unlock-new-{1..9}; do
         times+=($(($(<"$job.term") - $(<"$job.removed"))))
     done
     ratio "$(median_of "${times[@]}")" 1000 1
@@ -49,7 +47,8 @@ goals_unlock() {
     for i in new-{1..9}; do
         wait_until 30 test -s "$room/unlock-$i.term" || { echo "bench: the job $i did not get TERM" >&2 && return 1; }
     done
-    figure "from --unlock to the job's TERM, ms" "$(unlock_median_ms new)"
-    ((${#etcd_client[@]} == 0)) || figure "the same for etcdctl lock after etcdctl del, ms" "$(unlock_median_ms etcd)"
+    figure "from --unlock to the job's TERM, ms" "$(unlock_median_ms)"
+    ((${#etcd_client[@]} == 0)) || figure "jobs of etcdctl lock that get TERM after etcdctl del, of 9" \
+        "$(find "$room" -name 'unlock-etcd-*.term' | wc -l)"
     unlock_end_jobs
 }

@@ -45,6 +45,15 @@ setup() {
     [ "$status" -eq 1 ]
 }
 
+@test "the stored results contain no goals" {
+    printf '%s\n' 'goals: A / B' '  goal reached: run / version 0.1.0: 1.0, at most 2' '' 'hold: 30 s' '  redislock 1' \
+        '  goal missed:  scripts: 32, at most 31' '' 'total: 1 goals reached' >"$DRAWN/new"
+    cp "$FIGURES" "$ROOT/docs/performance.md" "$DRAWN"
+    "$ROOT/tools/pictures/figures" "$DRAWN"/{new,bench.txt,performance.md}
+    grep -qx '  redislock 1' "$DRAWN/bench.txt"
+    [ "$(cat "$DRAWN/bench.txt" "$FIGURES" | grep -c goal)" -eq 0 ]
+}
+
 @test "the table in docs/performance.md is that of the results" {
     grep -q '^|' "$FIGURES"
     diff <(grep '^|' "$FIGURES") <(grep '^|' "$ROOT/docs/performance.md")
