@@ -66,3 +66,13 @@ assert_in_use() {
     assert_line_output 'nothing was deleted, because --forget needs all servers'
     assert_equal "$(rcli_at s1 exists "$(state_key job)") $(rcli_at s2 exists "$(state_key job)")" '1 1'
 }
+
+@test "--forget sends the fencing token of its check, and reports a refusal or an error after the check" {
+    local free='raw *2\r\n+OK\r\n:0\r\n' state='raw *6\r\n:1\r\n*0\r\n*0\r\n:0\r\n:0\r\n*2\r\n$5\r\nfence\r\n$4\r\n4711\r\n'
+    talker_start "$free" "$state" 'raw *2\r\n+OK\r\n:5\r\n' "$free" "$state" 'reply -NOPERM no'
+    URL=$TALKER_URL run -75 --separate-stderr lock --forget job
+    assert_one_line 'the record remains, because the name has just been used'
+    grep -q '"4711"$' "$TALKER_LOG"
+    URL=$TALKER_URL run -77 lock --forget job
+    assert_line_output 'the record may remain'
+}
