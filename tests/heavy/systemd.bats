@@ -320,10 +320,24 @@ start_standby() {
     is NRestarts 0 leader.service
 }
 
-@test "the timer starts the service at two o'clock" {
+@test "the timer starts the service at four o'clock" {
     is ActiveState active nightly-report.timer
     is Triggers nightly-report.service nightly-report.timer
-    sd show -P NextElapseUSecRealtime nightly-report.timer | grep -q ' 02:00:00 '
+    sd show -P NextElapseUSecRealtime nightly-report.timer | grep -q ' 04:00:00 '
+}
+
+@test "the timer also starts the service in the night of the clock change" {
+    local calendar zone day
+    calendar=$(example nightly-report.timer | sed -n 's/^OnCalendar=//p')
+    while read -r zone day; do
+        run -0 env TZ="$zone" systemd-analyze calendar --base-time "$day 00:00" "$calendar"
+        assert_line_output "Next elapse: Sun $day "
+        assert_line_output 'Next elapse: .* (CEST|EEST|EDT)$' # without tzdata, every zone is UTC
+    done <<END
+Europe/Berlin 2027-03-28
+Europe/Helsinki 2027-03-28
+America/New_York 2027-03-14
+END
 }
 
 @test "the timer for short-lived passwords writes a token at once, which only a group can read" {
