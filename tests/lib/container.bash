@@ -8,6 +8,14 @@ _container_groups() {
     done
 }
 
+# container_prepare DIRECTORY: installs the program under test and the user deploy in a system of debian.bash.
+container_prepare() {
+    local build=${REDISLOCK_BIN%/redislock}
+    enter "$1" useradd --create-home --shell /bin/bash deploy &&
+        make -C "$ROOT" install BUILD="${build#"$ROOT"/}" DESTDIR="$1" &&
+        : >"$1/etc/machine-id"
+}
+
 # container_start NAME: boots the system. The network namespace outlives a reboot, for which nspawn exits with 133.
 container_start() {
     local groups booted

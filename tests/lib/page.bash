@@ -39,6 +39,11 @@ example() {
         END { exit !lines }' "$(page_file)" || fail "$(page_file) has no example $1"
 }
 
+# inline_example WORDS: prints the command that stands between backticks in a Markdown page, and begins with WORDS.
+inline_example() {
+    grep -m 1 -oP "\`\K$1[^\`]*" "$(page_file)" || fail "$(page_file) has no command $1"
+}
+
 # examples: prints the names of all examples.
 examples() {
     sed -n 's/^\.\\" example: //p; s/^ *<!-- example: \(.*\) -->$/\1/p' "$(page_file)"

@@ -35,16 +35,15 @@ setup() {
 }
 
 install_systems() {
-    local root=$ROOM/server build=${REDISLOCK_BIN%/redislock}
+    local root=$ROOM/server
     find_mirror
     debian_install "$CODENAME" "$root" &&
         enter "$root" apt-get -qq -y --no-install-recommends install systemd-sysv dbus cron &&
-        enter "$root" sh -c "yes | $(example packages)" &&
-        enter "$root" useradd --create-home --shell /bin/bash deploy &&
-        make -C "$ROOT" install BUILD="${build#"$ROOT"/}" DESTDIR="$root" || return
-    echo '10.9.0.1 cache.internal' >>"$root/etc/hosts"
-    : >"$root/etc/machine-id"
+        enter "$root" sh -c "yes | $(example packages | grep '^apt ')" &&
+        container_prepare "$root" || return
     cp -a "$root" "$ROOM/web"
+    echo '127.0.1.1 cache.internal server' >>"$root/etc/hosts" # as Debian's installer writes it
+    echo '10.9.0.1 cache.internal' >>"$ROOM/web/etc/hosts"
     echo server >"$root/etc/hostname"
     echo web >"$ROOM/web/etc/hostname"
 }
@@ -158,7 +157,7 @@ server_answers() {
 }
 
 @test "a running job and a success survive the new password of docs/servers.md" {
-    local old job name
+    local old job name folder
     old=$(<"$FILE_ROOM/server/etc/redis/redislock.password")
     on web 'redislock --once 1h done -- true' deploy
     on web "redislock long -c 'touch started; until test -e end; do sleep 0.1; done'" deploy >"$ROOM/job" 2>&1 3>&- &
@@ -170,9 +169,12 @@ server_answers() {
     for name in server web; do
         copy_files_to "$name"
         on "$name" "$(PAGE=docs/servers.md example new-password)"
-        # The copy has been removed, so the same commands fail without harm.
-        run -1 on "$name" "$(PAGE=docs/servers.md example new-password)"
+        # The copy has been removed, so the same commands fail without harm, even next to another file of that name.
+        for folder in /root /etc /etc/redis; do
+            run -1 on "$name" "cd $folder; $(PAGE=docs/servers.md example new-password)"
+        done
     done
+    assert_equal "$(on server 'cat /etc/redis/redislock.password /etc/redislock.password' | xargs)" 'NEW NEW'
     on server "sed -i 's/>$old//' /etc/redis/redis-redislock.conf && systemctl restart redis-server@redislock"
     on web 'redislock --once 1h done -- false' deploy
     wait_until 20000 on web 'redislock --list | grep -q long' deploy

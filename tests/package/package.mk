@@ -5,4 +5,5 @@ check-setup: ## try docs/setup.md, make demo, make check and the README's cronta
 	@tools/deps debcheck
 	@$(MAKE) --no-print-directory all test-tools
 	REDISLOCK_BIN='$(abspath $(program))' REDISLOCK_TOOLS='$(abspath $(BUILD))/tools' \
-		TEST_SECONDS=10000 prove --exec tests/tools/run-test tests/package/own-server.bats tests/package/setup.bats </dev/null
+		TEST_SECONDS=10000 prove --jobs 2 --exec tests/tools/run-test \
+		$(addprefix tests/package/,setup.bats own-server.bats beside-valkey.bats) </dev/null
