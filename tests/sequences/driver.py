@@ -15,6 +15,7 @@ from stopwatch import Stopwatch
 from world import World
 
 PATIENCE_S = 5  # an expected event may be that late
+LISTENER_S = 2  # a run waits this long for a job that continues without its lock
 
 
 class Difference(Exception):
@@ -49,8 +50,11 @@ class Driver:
             await asyncio.wait_for(getattr(self.world, step.operation)(*step.arguments), seconds + 2 * PATIENCE_S)
         except TimeoutError:
             raise Difference("the operation does not end, or a holder does not listen") from None
+        waiters = self.model.waiters
         step.apply(self.model)
-        self._deadline = time.monotonic() + PATIENCE_S
+        # Waiters that leave the queue together do this one after the other. PATIENCE_S covers the first one.
+        followers = sum(not run.is_waiting for run in waiters[1:]) * any(run.has_lost for run in self.model.jobs)
+        self._deadline = time.monotonic() + PATIENCE_S + followers * LISTENER_S
         await self._until(self._compare_runs)
         if self.model.is_steady and not self.model.has_missing_key:
             for report in self._choose_reports():
