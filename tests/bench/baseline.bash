@@ -1,6 +1,6 @@
 # The goals that compare a run with one of the release in $baseline_version. Part of the section goals.
 #
-# Each version has a server of its own, so that their runs can alternate. They swap the servers after each turn.
+# Each version has its own server, so that their runs can alternate. They swap the servers after each turn.
 
 mean_of() {
     printf '%s\n' "$@" | awk '{ sum += $1 } END { printf "%.3f\n", sum / NR }'

@@ -210,6 +210,14 @@ END
 END
 }
 
+@test "the line 'done until' and the gauge of a failing job work as in each release that has them" {
+    assert_compatible <<'END'
+0.5.0+ 0   redislock --once 1h j true; redislock --status j | grep -o '^  done until'
+0.5.0+ 0   redislock j false; redislock --list --metrics | grep ^redislock_failing
+0.5.0+ 0   redislock j false; redislock --unlock --done j >/dev/null; redislock --list --metrics | grep ^redislock_failing
+END
+}
+
 @test "lines of 0.1.0 that 0.2.0 refused work again" {
     assert_compatible <<'END'
 !0.2.0 0   acquire -E 0

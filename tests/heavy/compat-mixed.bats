@@ -43,6 +43,16 @@ unlock_holder() {
     both_ways all unlock_holder
 }
 
+@test "--forget deletes the record of each release, but not while its job runs" {
+    local release
+    for release in $(releases_matching all); do
+        run -75 "$(release_program "$release")" job "$REDISLOCK_BIN" --forget job
+        assert_line_output 'nothing was deleted, because the lock is held'
+        run -0 lock --forget job
+        assert_equal "$(rcli dbsize)" 0
+    done
+}
+
 serve_in_order() {
     local one two three four
     rm -f "$ROOM/order"
