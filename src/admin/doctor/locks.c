@@ -144,7 +144,7 @@ static void try_waking(const struct trial *trial, struct lock *lock)
     else
         doctor_warn(
             "holders cannot be woken, so the protection against a second job after a flush, "
-            "an eviction or --unlock is missing: use a server with pub/sub, and allow "
+            "an eviction or --unlock is missing: use a server with pub/sub; with an ACL, allow "
             "+subscribe +unsubscribe +publish +pubsub and the channels %s*",
             trial->settings.prefix);
 }
