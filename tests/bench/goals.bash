@@ -1,9 +1,9 @@
 # Section goals, which measures the table of docs/performance.md and prints it in Markdown.
 
-# rounded WHAT VALUE: keeps two digits. Times vary more, and keep only one, unless that is a 1.
+# rounded WHAT VALUE: keeps two digits. Times and ratios vary more, and keep only one, unless that is a 1.
 rounded() {
     local digits=2
-    [[ ! $1 =~ ,\ (µs|ms|s)$ || $2 =~ ^[0.]*1 ]] || digits=1
+    [[ ! $1 =~ ,\ (µs|ms|s)$|\ /\  || $2 =~ ^[0.]*1 ]] || digits=1
     awk -v value="$2" -v format="%.${digits}g" 'BEGIN { print sprintf(format, value) + 0 }'
 }
 
@@ -35,7 +35,6 @@ compare_with_flock() {
 
 goals_run() {
     compare_with_flock -x 0 0 job
-    figure "flock, ms" "$(ratio "$(value flock 2)" 1000 1)"
     figure "run of true, ms" "$(ratio "$(value redislock 2)" 1000 1)"
     ratio_figure "run / flock" redislock 6
     [[ -z ${REDISLOCK_STATIC-} ]] || ratio_figure "run of the static program / flock" static 6
