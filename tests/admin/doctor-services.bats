@@ -40,7 +40,7 @@ maxmemory:n/a\r\nmaxmemory_policy:volatile-lru\r\n|volatile-lru can delete locks
 aof_enabled:\r\nconnected_slaves:\r\n|cannot check whether locks can be evicted
 redis_version:cloud\r\n|cannot check the version
 redis_version:6.0.16\r\n|^ok +Redis 6.0.16$
-redis_version:5.0.14\r\n|too old, because redislock needs version 6.0 or later: give redislock a server
+redis_version:5.0.14\r\n|too old, because redislock needs version 6.0 or later: give redislock a dedicated server
 END
 }
 
