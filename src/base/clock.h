@@ -88,7 +88,7 @@ struct backoff {
 /*
  * The first attempt ends within a second, so that -v soon reports a server that does not respond.
  */
-#define BACKOFF_START ((struct backoff){.delay_ms = 50, .attempt_ms = 900})
+#define BACKOFF_START ((struct backoff){50, 900, 0})
 
 /*
  * Returns the deadline of the next attempt, which lasts at least `least_ms`. If the last attempt

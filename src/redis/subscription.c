@@ -78,6 +78,6 @@ struct pollfd subscription_watch(const struct client *client)
     struct pollfd watched = {link->connection.fd, POLLRDHUP, 0};
     /* a message that has arrived with the last reply has left the socket, but that is writable */
     if (link->channel != NULL)
-        watched.events |= reply_reader_has_more(link->reader) ? POLLOUT : POLLIN;
+        watched.events = POLLRDHUP | (reply_reader_has_more(link->reader) ? POLLOUT : POLLIN);
     return watched;
 }
