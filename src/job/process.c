@@ -142,8 +142,8 @@ void process_signal(const struct process *process, int signal)
 
 static int copy_descriptor(int pidfd, int fd)
 {
-#ifdef SYS_pidfd_getfd
-    return (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
+#ifdef __NR_pidfd_getfd /* glibc 2.31 lacks the name with SYS_ */
+    return (int)syscall(__NR_pidfd_getfd, pidfd, fd, 0);
 #else
     (void)pidfd;
     (void)fd;
