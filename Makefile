@@ -176,7 +176,7 @@ endif
 
 # --- Install ------------------------------------------------------------------------------------------
 
-# Succeeds if DOCDIR is the default, and cannot be written. A user may name only the other directories.
+# $(call skips_documents,COMMAND): succeeds if DOCDIR is the default, and is not writable after COMMAND.
 skips_documents = [ '$(origin DOCDIR)' = file ] && ! { $(1) && [ -w '$(DESTDIR)$(DOCDIR)' ]; } 2>/dev/null
 
 # The documents keep their directories and get a copy of the manual pages, so that their links work. The tests are not

@@ -1,6 +1,6 @@
 # Section goals, which measures the table of docs/performance.md and prints it in Markdown.
 
-# rounded WHAT VALUE: keeps two digits. Times and ratios vary more, and keep only one, unless that is a 1.
+# rounded WHAT VALUE: prints two digits. A time or ratio varies more, so it gets one digit, or two if it begins with 1.
 rounded() {
     local digits=2
     [[ ! $1 =~ ,\ (µs|ms|s)$|\ /\  || $2 =~ ^[0.]*1 ]] || digits=1
@@ -87,7 +87,7 @@ goals_record() {
     figure "full record of a name in Redis, kB" "$(ratio "$bytes" 1000 1)" 6
 }
 
-# Has the settings of docs/setup.md: a certificate of its own, a user with a password file, and a host name.
+# Uses the settings of docs/setup.md: a self-signed certificate, a user with a password file, and a host name.
 goals_setup() {
     local secure certificate
     tls_server || return 0

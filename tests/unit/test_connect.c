@@ -1,4 +1,4 @@
-/* How soon a connection is made if packets are dropped or slow. Timers play the sockets. */
+/* How soon a connection is made if packets are dropped or slow. Timers simulate sockets. */
 #include <errno.h>
 
 #include "check.h"
