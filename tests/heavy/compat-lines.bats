@@ -218,6 +218,13 @@ END
 END
 }
 
+@test "--forget works as in each release that has it" {
+    assert_compatible <<'END'
+1.0.0+ 0   redislock j true; redislock --forget j >/dev/null; redislock --list --json
+1.0.0+ 75  acquire; redislock --forget j >/dev/null
+END
+}
+
 @test "lines of 0.1.0 that 0.2.0 refused work again" {
     assert_compatible <<'END'
 !0.2.0 0   acquire -E 0
