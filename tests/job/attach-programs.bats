@@ -74,6 +74,15 @@ assert_programs_end() {
     assert_terms slow 1
 }
 
+@test "with -k, the watchdog process kills the programs if the background process is killed while it stops them" {
+    busy_script -t 200 -k 5 --max-runtime "$(lease 2000)"
+    reap script 30000
+    assert_terms slow 1
+    pause 1 # the background process replaces its watchdog process after the signals
+    kill -KILL "$BACKGROUND"
+    assert_programs_end
+}
+
 @test "with -k, the watchdog process kills the programs if the background process is frozen" {
     busy_script -t 3 -k 100ms
     freeze "$BACKGROUND"

@@ -271,6 +271,11 @@ has_renewed() {
     assert_line_stderr 'held until the end of --min-hold'
 }
 
+@test "--min-hold also keeps the lock if redislock is killed before its first renewal" {
+    run -137 quorum -t 10s --min-hold 1h job -c 'kill -KILL $PPID'
+    assert_between "$(rcli_at s1 pttl lock:job)" 3000000 3600000
+}
+
 @test "a waiter gets its turn, can be interrupted, and gives up in time" {
     hold_all job -t 60 job
     run --separate-stderr quorum -w 0.5 job -- true

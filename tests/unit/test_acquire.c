@@ -25,6 +25,7 @@ static struct run {
     bool has_lock;
     bool was_cancelled; /* since the last attempt */
     int skips;
+    int64_t first_attempt_ms;
     int64_t duration_ms;
 } run;
 
@@ -40,6 +41,8 @@ static enum lock_result acquire(struct lock *lock, enum acquire_mode mode,
 {
     const enum step step = next_step();
     (void)mode;
+    if (run.first_attempt_ms == 0)
+        run.first_attempt_ms = simulated_ms;
     run.was_cancelled = false;
     if (step == SILENT || deadline->at_ms <= simulated_ms)
         return attempt_times_out(lock, deadline);
@@ -111,6 +114,8 @@ static void test_end_of_the_wait(void)
     CHECK_INT(seen.duration_ms, MINUTE_MS, "it tries for the whole wait");
     CHECK(start(WORDS("-w1ms", RUN), STEPS(DOWN, GRANTED)).has_lock,
           "a very short wait leaves time to reach the server");
+    seen = start(WORDS("--jitter=24h", "-w1m", RUN), STEPS(HELD));
+    CHECK_INT(simulated_ms - seen.first_attempt_ms, MINUTE_MS, "the wait begins after --jitter");
 }
 
 static void test_time_to_reach_the_server(void)

@@ -88,6 +88,11 @@ row("nothing remains if it has just ended",
     send=release(US, hold=DURATION), reply=OK,
     then=NO_LOCK | REPORTED)
 
+row("it does not grow if the request is delayed",
+    given=held_by(US),
+    send=release(US, duration=SECOND, hold=DURATION), reply=OK,
+    then=NO_LOCK | reported(US, SECOND))
+
 row("it does not grow when the clock is set back",
     given=held_by(US.but(start=NOW + HOUR)),
     send=release(US.but(start=NOW + HOUR), duration=DURATION, hold=MINUTE), reply=OK,
