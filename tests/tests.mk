@@ -6,9 +6,25 @@ unit_objects := $(patsubst tests/unit/%.c,$(BUILD)/obj/unit/%.o,$(wildcard tests
 unit_helpers := $(filter-out $(BUILD)/obj/unit/test_%,$(unit_objects))
 tools := $(patsubst tests/tools/%.c,$(BUILD)/tools/%,$(wildcard tests/tools/*.c))
 
-.PHONY: tests test-tools
-tests: all $(unit_tests) test-tools
+.PHONY: tests tested test-tools
+tests: tested $(unit_tests) test-tools
 test-tools: $(tools) sweep-tools
+
+# redislock prefers an installed TLS module, which may be older. So the suites test a program that differs in one string:
+# its MODULEDIR does not exist.
+tested := $(BUILD)/tested/redislock
+tested: all $(tested) $(module:$(BUILD)/%=$(BUILD)/tested/%)
+
+$(tested): $(filter-out $(BUILD)/base/build.o,$(objects)) $(BUILD)/tested/build.o
+	@echo '  link $@'
+	$(quiet)$(link_program)
+
+$(BUILD)/tested/build.o: $(BUILD)/base/build.c $(flags)
+	@mkdir -p $(@D)
+	$(quiet)sed '/build_module_folder/s,".*","/nonexistent",' $< | $(compile) -x c -c -o $@ -
+
+$(BUILD)/tested/%.so: $(BUILD)/%.so
+	$(quiet)install -D $< $@
 
 $(BUILD)/obj/unit/%.o: tests/unit/%.c $(flags) | $(BUILD)/lua/scripts.h
 	@mkdir -p $(@D)
@@ -33,7 +49,7 @@ $(BUILD)/tools/%: tests/tools/%.c $(flags)
 # Sanitizers write what they find to files in this folder. Any such file fails the run, also if no test has noticed it.
 ifdef SANITIZE
 findings := $(abspath $(BUILD))/findings
-$(program) $(unit_tests): $(BUILD)/sanitizer.o
+$(program) $(tested) $(unit_tests): $(BUILD)/sanitizer.o
 endif
 
 $(BUILD)/sanitizer.o: tests/sanitizer/options.c $(flags)
@@ -68,7 +84,7 @@ in_order := $(filter $(selected),$(longest)) $(filter-out $(longest),$(selected)
 JOBS ?= $(if $(SANITIZE),3,9)
 
 # After `deps` has installed the libraries, a new make finds them.
-run_tests := $(MAKE) --no-print-directory -j$(shell nproc) run-tests
+run_tests := tests/tools/preconditions && $(MAKE) --no-print-directory -j$(shell nproc) run-tests
 
 .PHONY: check-heavy check-asan check-tsan check-static check-valkey check-compat run-tests model previous
 check:
@@ -110,10 +126,10 @@ check-all:
 		$(MAKE) --no-print-directory $$target || exit; \
 	done
 
-run-tests: export REDISLOCK_BIN := $(abspath $(program))
+run-tests: export REDISLOCK_BIN := $(abspath $(tested))
 run-tests: export REDISLOCK_TOOLS := $(abspath $(BUILD))/tools
 # Some tests call make, which must not use the job server of this one.
-run-tests: all test-tools $(filter $(unit_tests),$(selected))
+run-tests: tested test-tools $(filter $(unit_tests),$(selected))
 	$(if $(findings),@rm -f '$(findings)'/*)
 	$(quiet)unset MAKEFLAGS; prove -j$(JOBS) --exec tests/tools/run-test $(in_order) </dev/null$(if \
 		$(findings),; status=$$?; ! tests/tools/findings '$(findings)'/* >&2 || \

@@ -105,7 +105,7 @@ works() {
 @test "if no server was configured, --doctor and a job that cannot connect report this" {
     namespace_start # nothing listens on the default port there
     hide_test_variables
-    export REDISLOCK_CONNECT_TIMEOUT=0.2 REDISLOCK_CONFIG=/dev/null
+    export REDISLOCK_CONNECT_TIMEOUT=0.2
     local unnamed='^redislock: job: redis://127.0.0.1:6379: Connection refused; no working Redis'
     run --separate-stderr "$REDISLOCK_BIN" job -- true
     assert_status 69

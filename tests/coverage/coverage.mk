@@ -10,7 +10,7 @@ coverage: ## measure the coverage of the tests; fail below 90% of the lines
 	@tests/coverage/report 90 <build-coverage/lines.csv
 
 ifdef COVERAGE
-$(program): $(BUILD)/flush.o
+$(program) $(BUILD)/tested/redislock: $(BUILD)/flush.o
 endif
 
 $(BUILD)/flush.o: tests/coverage/flush.c $(flags)

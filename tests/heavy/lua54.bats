@@ -10,7 +10,7 @@ load ../lib/trouble
 setup() {
     common_setup
     need python3 lua5.4
-    SCRIPTS=${REDISLOCK_BIN%/*}/lua
+    SCRIPTS=${REDISLOCK_TOOLS%/*}/lua
 }
 
 # recorder_start NAME: starts a server that records the scripts that it receives at the socket $ROOM/NAME.

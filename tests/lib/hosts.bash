@@ -41,7 +41,7 @@ host() {
     local folder=$ROOM/$1
     mkdir -p "$folder"/{etc,spool/crontabs,run}
     rm -f "$folder/run/crond.reboot"
-    printf '%s\n' "LD_PRELOAD=$CLOCKSTEP" CLOCKSTEP_FILE=/run/clock "TZ=$TZ" "HOME=$HOME_DIR" |
+    printf '%s\n' "LD_PRELOAD=$CLOCKSTEP" CLOCKSTEP_FILE=/run/clock "TZ=$TZ" "HOME=$HOME_DIR" REDISLOCK_CONFIG=/dev/null |
         cat - "$ROOM/crontab" >"$folder/spool/crontabs/root"
     chmod 600 "$folder/spool/crontabs/root"
     touch "$folder"/{crontab,run/clock}

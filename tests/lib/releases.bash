@@ -15,7 +15,7 @@ releases_setup() {
     redis_use main
     urls_of 3
     PORT=$(redis_port)
-    export PORT URLS REDISLOCK_URL=redis://127.0.0.1:$PORT REDISLOCK_CONFIG=/dev/null LC_ALL=C
+    export PORT URLS REDISLOCK_URL=redis://127.0.0.1:$PORT LC_ALL=C
     hide_test_variables
     empty_servers
     cd "$ROOM" || return

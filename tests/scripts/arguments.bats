@@ -6,5 +6,5 @@ load ../lib/common
 # timing: a quorum repeats a round that takes half a second, and two rows have a lease of 4 s.
 # bats test_tags=timing
 @test "the scripts receive the arguments in the table" {
-    "$BATS_TEST_DIRNAME/run-arguments" --program "$REDISLOCK_BIN"
+    "$BATS_TEST_DIRNAME/run-arguments" --program "${REDISLOCK_TOOLS%/*}/redislock" # it needs the scripts of the build
 }
