@@ -39,13 +39,13 @@ enter() {
     local root=$1
     shift
     mkdir -p "$root/room"
-    # The shell is process 1 there and reaps orphaned processes, so COMMAND must not replace it. unshare(1) needs a root
-    # directory that is a mount point.
+    # The shell is process 1 there and reaps orphaned processes, so COMMAND must not replace it. The system is mounted
+    # on /, because Linux refuses user namespaces below any other root directory.
     unshare --mount --pid --fork --kill-child -- sh -c '
         mount --bind "$1" "$1" && mount -t proc proc "$1/proc" && mount -t devpts devpts "$1/dev/pts" &&
-            mount --bind "$2" "$1/room" && root=$1 && shift 2 &&
+            mount --bind "$2" "$1/room" && cd "$1" && mount --move . / && shift 2 &&
             env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/nonexistent LC_ALL=C.UTF-8 \
-                DEBIAN_FRONTEND=noninteractive REDISLOCK_CONFIG=/dev/null chroot "$root" "$@"
+                DEBIAN_FRONTEND=noninteractive REDISLOCK_CONFIG=/dev/null chroot . "$@"
         exit $?' \
         sh "$root" "$ROOM" "$@" </dev/null
 }

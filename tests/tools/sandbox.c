@@ -11,6 +11,7 @@ static const char help[] =
     "usage: sandbox RULE COMMAND [ARG]...\n"
     "  no-subreaper     prctl(PR_SET_CHILD_SUBREAPER) fails, as with qemu-user\n"
     "  system-service   pidfd_getfd(2) kills the process, as with systemd's filter of this name\n"
+    "  docker           namespaces and pidfd_getfd(2) are refused, as by Docker; needs root\n"
     "  harmless         every call is allowed\n";
 
 #define LOAD(offset)        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offset)
@@ -37,11 +38,24 @@ static struct sock_fprog filter_of(const char *rule)
         RETURN(SECCOMP_RET_KILL_PROCESS),
         RETURN(SECCOMP_RET_ALLOW),
     };
+    /* Docker refuses more calls, but they also need a capability that its containers lack. */
+    static struct sock_filter docker[] = {
+        LOAD(CALL),
+        UNLESS(__NR_unshare, 1),
+        RETURN(SECCOMP_RET_ERRNO | EPERM),
+        UNLESS(__NR_pidfd_getfd, 1),
+        RETURN(SECCOMP_RET_ERRNO | EPERM),
+        UNLESS(__NR_clone3, 1),
+        RETURN(SECCOMP_RET_ERRNO | ENOSYS),
+        RETURN(SECCOMP_RET_ALLOW),
+    };
     static struct sock_filter harmless[] = {RETURN(SECCOMP_RET_ALLOW)};
     if (strcmp(rule, "no-subreaper") == 0)
         return PROGRAM(no_subreaper);
     if (strcmp(rule, "system-service") == 0)
         return PROGRAM(system_service);
+    if (strcmp(rule, "docker") == 0)
+        return PROGRAM(docker);
     if (strcmp(rule, "harmless") != 0)
         fail("see --help");
     return PROGRAM(harmless);
@@ -56,7 +70,8 @@ int main(int argc, char **argv)
     if (argc < 3)
         fail("see --help");
     const struct sock_fprog filter = filter_of(argv[1]);
-    if (prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0 ||
+    bool allows_sudo = strcmp(argv[1], "docker") == 0;
+    if ((!allows_sudo && prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0) ||
         prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) != 0)
         fail("seccomp: %s", strerror(errno));
     execvp(argv[2], argv + 2);
