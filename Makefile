@@ -99,8 +99,8 @@ library = $(or $(if $(filter shared,$(LINK)),,$(archive)),$(shell $(PKG_CONFIG) 
 compile := $(CC) -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64 -Isrc -I$(BUILD) $(library_cflags) \
 	-pthread $(warnings) $(position) -ffunction-sections -fdata-sections $(hardening) $(sanitizer) \
 	$(assertions) -ffile-prefix-map='$(CURDIR)'=. $(CPPFLAGS) $(CFLAGS)
-link := $(CC) $(if $(static),-static -no-pie,-pie) -pthread -Wl,-z,relro -Wl,-z,now -Wl,--as-needed \
-	-Wl,--gc-sections $(sanitizer) $(CFLAGS) $(LDFLAGS)
+link := $(CC) $(if $(static),-static -no-pie -Wl$(comma)--wrap=dlopen,-pie) -pthread -Wl,-z,relro -Wl,-z,now \
+	-Wl,--as-needed -Wl,--gc-sections $(sanitizer) $(CFLAGS) $(LDFLAGS)
 libraries := $(call library,hiredis,libhiredis.a) $(call library,libsodium,libsodium.a) \
 	$(if $(static),$(shell $(PKG_CONFIG) --static --libs openssl)) -ldl
 
@@ -121,8 +121,11 @@ all: $(program) $(or $(module),$(if $(static),,without-tls))
 static:
 	@tools/deps static
 	@$(MAKE) --no-print-directory STATIC=1 all
+	@! echo __GLIBC__.__GLIBC_MINOR__ | $(CC) -include features.h -E -P - | grep -qE '^2 *\. *([12][0-9]|3[0-3])$$' || \
+		echo 'this program is not portable: with a glibc before 2.34, it needs the same glibc to look up names' >&2
 
-# The linker warns about getaddrinfo(3) in a static program, although it works there. So print its messages only if it fails.
+# The linker warns that getaddrinfo(3) loads shared objects. src/redis/resolve.c prevents this in the static program. So
+# print the linker's messages only if it fails.
 link_program = $(link) -o $@ $(filter %.o,$^) $(libraries) $(if $(static),>$@.log 2>&1 || { cat $@.log >&2; exit 1; })
 
 $(program): $(objects) $(flags)

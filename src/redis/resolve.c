@@ -17,6 +17,19 @@
 
 #include "base/thread.h"
 
+#if defined(REDISLOCK_TLS_BUILTIN) && defined(__GLIBC__)
+#include <nss.h>
+
+/*
+ * The modules in the host's nsswitch.conf can crash the static program. It uses only these two,
+ * which glibc contains since 2.34.
+ */
+__attribute__((constructor)) static void use_builtin_name_services(void)
+{
+    (void)__nss_configure_lookup("hosts", "files dns");
+}
+#endif
+
 /* The shortest time between two lookups of a name whose addresses are known. */
 #define REFRESH_MS 1000
 #define HOSTS_MAX  64

@@ -18,6 +18,19 @@
 
 extern const struct tls_module redislock_tls_module;
 
+/*
+ * The linker puts this function in the place of dlopen(3). The providers and engines in the host's
+ * openssl.cnf need the host's C library, and can crash the static program.
+ */
+void *refuse_dlopen(const char *file, int flags) __asm__("__wrap_dlopen");
+
+void *refuse_dlopen(const char *file, int flags)
+{
+    (void)file;
+    (void)flags;
+    return NULL;
+}
+
 const struct tls_module *tls_load(struct text *why)
 {
     (void)why;

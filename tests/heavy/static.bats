@@ -27,7 +27,7 @@ setup() {
 
 # alone [OPTION]... NAME COMMAND: runs redislock in a root directory that contains only it and the files of the test.
 alone() {
-    run --separate-stderr nsenter -t "$NAMESPACE" -n -- chroot "$EMPTY" /redislock "$@"
+    run --separate-stderr env -u REDISLOCK_CONFIG nsenter -t "$NAMESPACE" -n -- chroot "$EMPTY" /redislock "$@"
 }
 
 @test "the static program needs no other file, and has no memory that is writable and executable" {
@@ -102,4 +102,43 @@ alone() {
     assert_one_line 'other\.test'
     alone -u "rediss://cache.test:$(tls_port)" job /redislock --version
     assert_status 77
+}
+
+# fatal_module FILE: creates a shared object in the root directory that ends the program when it is loaded.
+fatal_module() {
+    mkdir -p "$EMPTY${1%/*}"
+    echo '__attribute__((constructor)) static void run(void) { __builtin_trap(); }' |
+        cc -shared -nostdlib -fPIC -x c -o "$EMPTY$1" -
+}
+
+@test "it does not load the name services in the host's nsswitch.conf" {
+    namespace_start
+    redis_start main --tcp
+    fatal_module /lib/libnss_fatal.so.2
+    mkdir "$EMPTY/etc"
+    echo 'hosts: fatal files' >"$EMPTY/etc/nsswitch.conf"
+    echo '127.0.0.1 cache.test' >"$EMPTY/etc/hosts"
+    alone -u "redis://cache.test:$(redis_port)" job /redislock --version
+    assert_status 0
+    assert_no_stderr
+}
+
+# openssl_cnf CIPHERS: writes a configuration that activates the provider /fatal.so, and allows only these ciphers.
+openssl_cnf() {
+    printf '%s\n' config_diagnostics=1 openssl_conf=init '[init]' providers=providers ssl_conf=ssl \
+        '[providers]' fatal=fatal default=builtin '[fatal]' module=/fatal.so activate=1 '[builtin]' activate=1 \
+        '[ssl]' system_default=rules '[rules]' "CipherString=$1" >"$EMPTY/openssl.cnf"
+}
+
+@test "it ignores a provider in the host's openssl.cnf, but not its CipherString" {
+    namespace_start
+    tls_start main good --tls-protocols TLSv1.2 --tls-ciphers AES128
+    fatal_module /fatal.so
+    openssl_cnf AES128
+    OPENSSL_CONF=/openssl.cnf alone -u "rediss://127.0.0.1:$(tls_port)" --insecure job /redislock --version
+    assert_status 0
+    openssl_cnf AES256
+    OPENSSL_CONF=/openssl.cnf alone -u "rediss://127.0.0.1:$(tls_port)" --insecure job /redislock --version
+    assert_status 77
+    assert_one_line 'handshake failure'
 }
