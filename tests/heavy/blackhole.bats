@@ -37,6 +37,14 @@ took_since() {
     [[ ! -e $ROOM/ran ]]
 }
 
+@test "an attempt to connect ends in time if a firewall on this machine rejects it with ICMP" {
+    reject_once "$PORT"
+    spawn job lock --connect-timeout 2 job -- touch "$ROOM/ran"
+    reap job
+    assert_status 69
+    [[ ! -e $ROOM/ran ]]
+}
+
 # Succeeds if nsenter has started redislock, and redislock blocks signals to handle them itself.
 has_started() {
     [[ $(readlink "/proc/$1/exe") != */nsenter ]] && grep -q '^SigBlk:.*[1-9a-f]' "/proc/$1/status"

@@ -41,6 +41,13 @@ swallow() {
     nsenter -t "$NAMESPACE" -n -- nft add rule inet hole in tcp sport "$1" drop
 }
 
+# reject_once PORT: like swallow, but answers the first packet with ICMP, as a firewall with a rate limit does.
+reject_once() {
+    _hole_make
+    nsenter -t "$NAMESPACE" -n -- nft add rule inet hole in tcp dport "$1" limit rate 1/hour burst 1 packets reject
+    swallow "$1"
+}
+
 # swallow_requests PORT: drops requests to PORT until `heal`. Clients can still connect.
 swallow_requests() {
     _hole_make
