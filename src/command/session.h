@@ -66,8 +66,8 @@ int session_acquire(struct session *session);
 int session_take_signal(struct session *session);
 
 /*
- * Releases the lock if it is held, and prints a warning if it had been lost. `record` is as in
- * lock_release. `loss_reported`: a message has already reported the loss.
+ * Releases the lock if it is held. If it had been lost, prints a warning and sends the event "lost".
+ * `record` is as in lock_release. `loss_reported`: the caller has already reported the loss.
  */
 void session_release(struct session *session, const struct lock_run_record *record,
                      bool loss_reported);

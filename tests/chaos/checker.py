@@ -79,7 +79,7 @@ class Checker:
             "acquisitions": sum(map(len, self.by_name.values())),
             "status 75": sum(job.status == 75 for job in self.jobs),
             "status 69": sum(job.status == 69 for job in self.jobs),
-            "stopped for a loss": sum(job.has("lost") for job in self.jobs),
+            "stopped for a loss": sum(job.lost_while_running() for job in self.jobs),
             "ticks": len({(job.name, job.tick) for job in self.jobs if job.tick}),
             "skipped with --once": sum(job.has("done") for job in self.jobs),
         }

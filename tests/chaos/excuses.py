@@ -179,9 +179,10 @@ class Excuses:
         """Returns why a request at this time may not have found the lock, and with `is_lost` not have restored it."""
         if is_lost and self._removals(job, time):
             return "--unlock"
+        needs_rival = is_lost and job.lost_while_running()  # a release does not restore the key
         for loss in self.effects.losses(job, time):
             is_recent = self.effects.free_time(job, loss.end, time) <= self.stop_after + SLACK
-            if is_recent and (not is_lost or self._may_remain(job, loss) or self._may_be_taken(job, loss, time)):
+            if is_recent and (not needs_rival or self._may_remain(job, loss) or self._may_be_taken(job, loss, time)):
                 return loss.cause
         return self._expiry(job, time) if self._may_have_expired(job, time) else None
 
@@ -257,7 +258,7 @@ class Excuses:
             return "asked to stop"
         if self._removals(job, job.gone()):
             return "--unlock"
-        if job.has("lost"):
+        if job.lost_while_running():
             return "lost lock"
         if job.status == -9 and not job.has("released"):
             return "killed before the release"

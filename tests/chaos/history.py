@@ -31,6 +31,10 @@ class Job:
         """Returns True if there was one of these events. An event may be given without its reason or status."""
         return any(event in events or event.partition(":")[0] in events for event, _ in self.events)
 
+    def lost_while_running(self):
+        """Returns True if it has reported a loss before the end of its command, and not only at the release."""
+        return next((event for event, _ in self.events if event.startswith(("lost", "exited"))), "").startswith("lost")
+
     def times(self, *events):
         return [time for event, time in self.events if event.partition(":")[0] in events]
 

@@ -77,7 +77,7 @@ def cases():
         yield from group()
     for group in (stalls, quorums, records, refusals, renewals, waiters, expiries, late_successes, shells):
         yield from group()
-    for group in (listeners, slow_networks, moved_slots, shared_holders):
+    for group in (listeners, slow_networks, moved_slots, shared_holders, late_losses):
         yield from group()
 
 
@@ -518,6 +518,22 @@ def late_successes():
         story.fault(1, 1400, until, "outage-at-success", target="one-once")
         story.once(2, until + 10, until + 500, spawned=1001)
         yield f"an outage until {until} ms, a success reported until {exited} ms", story, *verdict("second run", cause)
+
+
+def late_losses():
+    for flushed, violations in ((5500, []), (1500, ["no reason"])):
+        story = Story()
+        story.fault(1, flushed, flushed, "flush", "loose", "loose")
+        story.job(1, 1000, 6000, "loose-a")
+        story.events(1, 6005, extended=5000, exited=6001, lost_lost=6002)
+        yield f"a loss at the release, {6000 - flushed} ms after a flush and without a rival", story, violations, []
+    for lost_first, violations, excused in ((True, [], ["second run, lost lock"]), (False, ["second run"], [])):
+        story = Story()
+        story.once(1, 1000, 1500)
+        story.events(1, 1505, **dict(lost_lost=1499, exited=1501) if lost_first else dict(exited=1501, lost_lost=1502))
+        story.once(2, 4600, 4900, spawned=1001)
+        title = f"a second run after a loss that is reported {'before' if lost_first else 'after'} the end of the job"
+        yield title, story, ["no reason", *violations], excused
 
 
 def shells():

@@ -6,6 +6,7 @@ load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
 load ../lib/scripts
+load ../lib/listeners
 
 setup() {
     one_server_setup
@@ -117,6 +118,44 @@ assert_schema() {
     [[ $(event_names) =~ ^acquired\ started\ (extended\ )*lost\ stopping\ exited\ ended$ ]] || fail "$(event_names)"
     assert_equal "$(event lost .reason) $(event ended .status)" 'lost 79'
     assert_schema
+}
+
+# lost_reasons: prints the reason of each event `lost`.
+lost_reasons() {
+    jq -r 'select(.event == "lost").reason' "$ROOM/events" | xargs
+}
+
+@test "a loss that only the release notices is reported once, also with --attach" {
+    local change
+    for change in 'set lock:job other' 'del lock:job'; do
+        rcli flushall && : >"$ROOM/events"
+        hold one --status-fd 7 job 7>>"$ROOM/events"
+        await_first_renewal job
+        # shellcheck disable=SC2086 # words on purpose
+        rcli $change
+        let_go one
+        assert_equal "$(short_job_events) $(lost_reasons)" 'acquired started exited lost ended lost'
+    done
+    : >"$ROOM/events"
+    script_of script <<<'"$REDISLOCK_BIN" --status-fd 7 --attach job 7>>"$ROOM/events" && stay'
+    run_script one dash
+    await_first_renewal job
+    rcli del lock:job
+    go "$one"
+    wait_until 5000 background_processes_are 0
+    assert_equal "$(short_job_events) $(lost_reasons)" 'acquired exited lost lost'
+}
+
+@test "the release does not report a loss again that --attach has reported" {
+    script_of script <<<'"$REDISLOCK_BIN" -t 2 --on-lost warn --status-fd 7 --attach job 7>>"$ROOM/events" && stay'
+    redis_start own
+    REDISLOCK_URL=unix://$(redis_sock own) run_script one dash
+    redis_kill9 own
+    wait_until 5000 event_seen "$ROOM/events" lost
+    wait_until 5000 is_past $(($(boottime_ms) + 1000)) # the end of the lease
+    go "$one"
+    wait_until 20000 background_processes_are 0
+    assert_equal "$(lost_reasons)" expired
 }
 
 @test "a deleted key that was restored is reported as restored" {
