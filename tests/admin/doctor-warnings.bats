@@ -34,7 +34,7 @@ rewrite_ends_with() {
     return 1
 }
 
-@test "--doctor warns while the append-only file cannot be created, but not after a failed rewrite" {
+@test "--doctor warns while the append-only file cannot be created, and in other words after a failed rewrite" {
     need prlimit
     trap '' XFSZ
     redis_start --logfile /dev/null --rdbcompression no
@@ -55,7 +55,8 @@ rewrite_ends_with() {
     rcli setrange data 100000 x # short in the file that is in use, but too long for a new one
     wait_until 10000 rewrite_ends_with err
     run -0 lock --doctor
-    refute_line_in "$output" '^warning'
+    assert_line_output "^warning +the last rewrite of the append-only file has failed: read the server's log"
+    refute_line_in "$output" 'could not be written|survive a restart'
 }
 
 @test "--doctor warns about a failed write to the append-only file only if the file is in use" {

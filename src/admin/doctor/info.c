@@ -150,6 +150,7 @@ static void examine_memory(const struct reply *info)
 static void examine_persistence(const struct reply *info)
 {
     int64_t aof = doctor_info_number(info, "aof_enabled");
+    bool rewrite_failed = reports_error(info, "aof_last_bgrewrite_status");
     if (reports_error(info, "rdb_last_bgsave_status"))
         doctor_warn("the last background save failed, so the server may refuse writes (MISCONF): "
                     "free space on its disk, and read its log");
@@ -159,11 +160,12 @@ static void examine_persistence(const struct reply *info)
         doctor_warn("a restart of the server can delete locks, pauses and the records of "
                     "--once: " ADVICE_OWN_SERVER);
     else if (reports_error(info, "aof_last_write_status") ||
-             (reports_error(info, "aof_last_bgrewrite_status") &&
-              doctor_info_number(info, "aof_current_size") == 0)) /* otherwise the old file works */
+             (rewrite_failed && doctor_info_number(info, "aof_current_size") == 0))
         doctor_warn(
             "the append-only file could not be written, so a restart can delete the keys of "
             "all programs: free space on the server's disk, and read its log");
+    else if (rewrite_failed) /* the size also counts writes for a file that was never created */
+        doctor_warn("the last rewrite of the append-only file has failed: read the server's log");
     else
         doctor_ok("locks survive a restart (append-only file)");
 }
