@@ -1,6 +1,6 @@
 # For Fedora and its relatives:  rpmbuild -ba redislock.spec  with redislock-VERSION.tar.gz in ~/rpmbuild/SOURCES
 Name:           redislock
-Version:        1.0.0
+Version:        1.0.1
 Release:        1%{?dist}
 Summary:        Run a command while it holds a lock in Redis
 License:        ISC
@@ -47,10 +47,13 @@ chmod 755 %{buildroot}%{_libdir}/redislock/redislock-tls.so
 %{_datadir}/zsh/site-functions/_redislock
 
 %changelog
+* Sat Dec 26 2026 The redislock authors <redislock@redislock.invalid> - 1.0.1-1
+- CHANGELOG.md lists the changes.
+
 * Sat Dec 26 2026 The redislock authors <redislock@redislock.invalid> - 1.0.0-1
 - CHANGELOG.md lists the changes.
 
-* Fri Dec 25 2026 The redislock authors <redislock@redislock.invalid> - 0.5.0-1
+* Sat Dec 26 2026 The redislock authors <redislock@redislock.invalid> - 0.5.0-1
 - CHANGELOG.md lists the changes.
 
 * Fri Dec 25 2026 The redislock authors <redislock@redislock.invalid> - 0.4.0-1
@@ -59,5 +62,5 @@ chmod 755 %{buildroot}%{_libdir}/redislock/redislock-tls.so
 * Fri Dec 25 2026 The redislock authors <redislock@redislock.invalid> - 0.3.0-1
 - CHANGELOG.md lists the changes.
 
-* Thu Dec 17 2026 The redislock authors <redislock@redislock.invalid> - 0.2.0-1
+* Wed Dec 23 2026 The redislock authors <redislock@redislock.invalid> - 0.2.0-1
 - CHANGELOG.md lists the changes.
