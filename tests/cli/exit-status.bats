@@ -175,20 +175,18 @@ cannot_run_here() {
 
 @test "if the system cannot start another process, redislock exits 71 and leaves no lock" {
     redis_start --tcp
-    local binary=$ROOM/redislock
+    local binary=$REDISLOCK_BIN
     # This user may have only one process, which is redislock itself.
     local limited=(prlimit --nproc=1 --)
     if ((EUID == 0)); then
         command -v setpriv >/dev/null || skip_or_fail 'no setpriv'
         local user=$((100000000 + (RANDOM << 15) + RANDOM))
         limited=(setpriv --reuid "$user" --regid "$user" --clear-groups -- "${limited[@]}")
-        binary=$(mktemp -d /tmp/redislock.XXXXXX)/redislock # readable for that user
-        chmod 755 "${binary%/*}"
+        share_programs
+        binary=$SHARED/redislock
     fi
-    install -m 755 "$REDISLOCK_BIN" "$binary"
     without_leak_search
     run --separate-stderr "${limited[@]}" "$binary" -u "redis://127.0.0.1:$(redis_port)" k -- true
-    [[ $binary == "$ROOM"/* ]] || rm -r "${binary%/*}"
     assert_status 71
     assert_one_line "cannot create the timers and the watchdog process for 'true'"
     assert_no_keys_left

@@ -17,7 +17,6 @@ teardown() {
     processes_end
     memory_end
     common_teardown
-    [[ -z ${SHARED-} ]] || rm -r "$SHARED"
 }
 
 # --- redislock is killed ---
@@ -165,9 +164,7 @@ SH
 @test "in a user namespace, the death of redislock also ends a command that has changed its user" {
     ((EUID == 0)) || skip_or_fail 'optional: needs root to map users'
     unshare --user true 2>/dev/null || skip_or_fail 'optional: no user namespaces'
-    SHARED=$(mktemp -d /tmp/redislock.XXXXXX)
-    chmod 755 "$SHARED"
-    install -m 755 "$REDISLOCK_BIN" "$SHARED"
+    share_programs
     spawn namespace unshare --user sleep 99
     wait_until 3000 map_users "$namespace"
     spawn job nsenter --user -t "$namespace" -- setpriv --bounding-set -sys_ptrace -- \
