@@ -146,13 +146,25 @@ lost_reasons() {
     assert_equal "$(short_job_events) $(lost_reasons)" 'acquired exited lost lost'
 }
 
+@test "a lease that has expired while redislock was frozen and its job ended is reported once" {
+    redis_start own
+    URL=unix://$(redis_sock own) hold one -t 2 --on-lost warn --status-fd 7 job 7>>"$ROOM/events"
+    freeze "$one"
+    process_end "$(held_pid one)"
+    redis_kill9 own
+    pause 2 # the TTL
+    thaw "$one"
+    reap one 20000
+    assert_equal "$(lost_reasons)" expired
+}
+
 @test "the release does not report a loss again that --attach has reported" {
     script_of script <<<'"$REDISLOCK_BIN" -t 2 --on-lost warn --status-fd 7 --attach job 7>>"$ROOM/events" && stay'
     redis_start own
     REDISLOCK_URL=unix://$(redis_sock own) run_script one dash
     redis_kill9 own
     wait_until 5000 event_seen "$ROOM/events" lost
-    wait_until 5000 is_past $(($(boottime_ms) + 1000)) # the end of the lease
+    pause 1 # the end of the lease
     go "$one"
     wait_until 20000 background_processes_are 0
     assert_equal "$(lost_reasons)" expired

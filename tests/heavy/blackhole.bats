@@ -39,8 +39,8 @@ took_since() {
 
 @test "an attempt to connect ends in time if a firewall on this machine rejects it with ICMP" {
     reject_once "$PORT"
-    spawn job lock --connect-timeout 2 job -- touch "$ROOM/ran"
-    reap job
+    spawn job lock --connect-timeout 1 job -- touch "$ROOM/ran"
+    reap job 5000
     assert_status 69
     [[ ! -e $ROOM/ran ]]
 }

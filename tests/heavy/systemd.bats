@@ -281,6 +281,12 @@ leader() {
     sd daemon-reload
 }
 
+@test "systemd stops the leader before the network" {
+    leader
+    [[ $(sd show -P After leader.service) == *network-online.target* ]]
+    [[ $(sd show -P Wants leader.service) == *network-online.target* ]]
+}
+
 @test "systemd starts a failed leader so slowly that it never gives up" {
     leader 'echo failed >>ran' 'exit 1'
     sd start leader.service
