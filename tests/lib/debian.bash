@@ -40,7 +40,7 @@ enter() {
     shift
     mkdir -p "$root/room"
     # The shell is process 1 there and reaps orphaned processes, so COMMAND must not replace it. The system is mounted
-    # on /, because Linux refuses user namespaces below any other root directory.
+    # on /, because Linux refuses user namespaces in an ordinary chroot.
     unshare --mount --pid --fork --kill-child -- sh -c '
         mount --bind "$1" "$1" && mount -t proc proc "$1/proc" && mount -t devpts devpts "$1/dev/pts" &&
             mount --bind "$2" "$1/room" && cd "$1" && mount --move . / && shift 2 &&

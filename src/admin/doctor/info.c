@@ -164,7 +164,7 @@ static void examine_persistence(const struct reply *info)
         doctor_warn(
             "the append-only file could not be written, so a restart can delete the keys of "
             "all programs: free space on the server's disk, and read its log");
-    else if (rewrite_failed) /* the size also counts writes for a file that was never created */
+    else if (rewrite_failed) /* aof_current_size can be above 0 although there is no file */
         doctor_warn("the last rewrite of the append-only file has failed: read the server's log");
     else
         doctor_ok("locks survive a restart (append-only file)");
