@@ -55,6 +55,20 @@ assert_doctor_warns() {
     let_go_quiet holder
 }
 
+@test "after one slow renewal, a holder subscribes without waiting for the next one" {
+    redis_start
+    proxy_start
+    hold_through holder -t 10m job
+    await_listeners 1
+    proxy_do hold s2c
+    proxy_do cut
+    wait_until 10000 proxy_saw connections 2
+    await_listeners 0
+    pause 0.6
+    proxy_do pass
+    await_listeners 1
+}
+
 # timing: the lease is short, so that there are many renewals.
 # bats test_tags=timing
 @test "a refused subscription is repeated, but less and less often" {

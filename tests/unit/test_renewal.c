@@ -6,7 +6,8 @@
 #include "session_fixture.h"
 #include "simulated_time.h"
 
-#define SLOW_REPLY_MS 3000
+#define SLOW_REPLY_MS    3000
+#define DELAYED_REPLY_MS 600
 
 /* What happens to an attempt. */
 enum step {
@@ -14,6 +15,7 @@ enum step {
     REFUSED,
     DROPPED, /* there is no reply */
     SLOW,    /* the reply takes SLOW_REPLY_MS */
+    DELAYED, /* the reply takes DELAYED_REPLY_MS */
     FROZEN,  /* redislock is frozen until the time for KILL, and then it renews the lock */
     END      /* another run has the lock, which ends the thread */
 };
@@ -24,6 +26,7 @@ static struct job {
     int stop_timer;
     int kill_timer;
     int renewals;
+    int repetitions;  /* attempts that began directly after a renewal */
     bool was_stopped; /* the timer had expired at the start of an attempt */
     bool was_killed;
     const char *messages;
@@ -34,6 +37,7 @@ static enum lock_result renew(struct lock *lock, const struct deadline *deadline
     const enum step step = *job.next++;
     job.was_stopped = job.was_stopped || simulated_expiry_ms(job.stop_timer) <= simulated_ms;
     job.was_killed = job.was_killed || simulated_expiry_ms(job.kill_timer) <= simulated_ms;
+    job.repetitions += lock->confirmed_ms == simulated_ms;
     if (step == END)
         return LOCK_TAKEN;
     if (step == REFUSED)
@@ -42,6 +46,8 @@ static enum lock_result renew(struct lock *lock, const struct deadline *deadline
         return attempt_times_out(lock, deadline);
     if (step == FROZEN)
         simulated_ms = simulated_expiry_ms(job.kill_timer);
+    if (step == DELAYED)
+        simulated_ms += DELAYED_REPLY_MS;
     job.renewals++;
     return attempt_succeeds(lock);
 }
@@ -86,6 +92,14 @@ static void test_long_outages(void)
                    "the end of an outage is reported, and so is the next outage");
 }
 
+static void test_delays(void)
+{
+    CHECK_INT(run_job(WORDS(RUN), STEPS(DELAYED, RENEWED, DELAYED, RENEWED)).repetitions, 2,
+              "a slow renewal is repeated at once, and a fast one is not");
+    CHECK_INT(run_job(WORDS(RUN), STEPS(DELAYED, DELAYED, DELAYED)).repetitions, 1,
+              "a link that stays slow gets only one more renewal");
+}
+
 static void test_frozen(void)
 {
     CHECK(run_job(WORDS(RUN), STEPS(FROZEN)).was_killed,
@@ -99,6 +113,7 @@ int main(void)
     fixture_begin();
     test_short_outages();
     test_long_outages();
+    test_delays();
     test_frozen();
     fixture_end();
     return check_done();
