@@ -61,6 +61,9 @@ enum failure {
     FAILURE_CANNOT_SAVE, /* MISCONF */
     FAILURE_NO_REPLICAS, /* NOREPLICAS */
 
+    /* Special cases of FAILURE_NO_MAJORITY */
+    FAILURE_ROUND_CUT_SHORT, /* only in a round that the deadline has ended */
+
     /* Special cases of FAILURE_UNTRUSTED */
     FAILURE_WRONG_NAME,         /* the server's certificate is for another name */
     FAILURE_OLD_CERTIFICATE,    /* the server's certificate has expired */

@@ -368,10 +368,6 @@ has_tried() {
     assert_equal "$(rcli_at s1 info commandstats | grep -c '^cmdstat_info:')" 0
 }
 
-# For --connect-timeout. The message comes from the last attempt, which gets no answer if it begins just before the
-# limit. Attempts begin after about 0.35, 0.75 and 1.55 s.
-BETWEEN_ATTEMPTS=1.2
-
 @test "a replica does not count for the majority, and a message names it" {
     redis_start s1 --tcp --repl-diskless-sync no
     redis_start s3
@@ -382,7 +378,7 @@ BETWEEN_ATTEMPTS=1.2
     assert_output ran
     assert_one_line "cannot use unix://$(redis_sock s2), because replicas are read-only; use their primary"
     redis_kill9 s3
-    run --separate-stderr quorum --connect-timeout "$BETWEEN_ATTEMPTS" job -- touch "$ROOM/ran"
+    run --separate-stderr quorum --connect-timeout 0.5 job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "1 of 3 servers answered, 2 are needed; cannot use unix://$(redis_sock s2), because replicas are read-only"
     [[ ! -e $ROOM/ran ]]
@@ -394,7 +390,7 @@ BETWEEN_ATTEMPTS=1.2
     replica_start s2 s1
     replica_start s3 s1
     urls_of 3
-    run --separate-stderr quorum --connect-timeout "$BETWEEN_ATTEMPTS" job -- touch "$ROOM/ran"
+    run --separate-stderr quorum --connect-timeout 0.5 job -- touch "$ROOM/ran"
     assert_status 69
     assert_one_line "cannot use unix://$(redis_sock s2), unix://$(redis_sock s3), because replicas are read-only"
     [[ ! -e $ROOM/ran ]]

@@ -77,6 +77,7 @@ static const char *const advice_table[FAILURE_COUNT] = {
     [FAILURE_ONLY_DATABASE_0] =
         "remove the database from --url, because this cluster has only database 0",
     [FAILURE_NO_MAJORITY] = "repair the servers that have failed",
+    [FAILURE_ROUND_CUT_SHORT] = "repair the servers that have failed",
     [FAILURE_SAME_SERVER] = "list each server only once in --url",
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */
