@@ -72,6 +72,17 @@ END
 
 # timing: each server must reply within a short --connect-timeout, which the test waits out.
 # bats test_tags=timing
+@test "NOSCRIPT in the last attempt does not erase the error of the attempt before, also in a waiter's transaction" {
+    local loading='reply -LOADING Redis is loading' held='reply *7\r\n+HELD\r\n$5\r\nother\r\n:60000\r\n:1\r\n:1\r\n:0\r\n:0'
+    talker_start --repeat-last "$loading" 'reply -NOSCRIPT' stall
+    URL=$TALKER_URL gives_reason LOADING lock --connect-timeout 400ms job -- true
+    talker_start --repeat-last 'when EVAL reply :0' 'when MULTI reply +OK' 'when SUBSCRIBE reply +QUEUED' "$held" \
+        "$loading" 'reply -EXECABORT' 'reply +QUEUED' 'reply *2\r\n-NOSCRIPT\r\n*3\r\n+subscribe\r\n+channel\r\n:1' stall
+    URL=$TALKER_URL gives_reason LOADING lock -q --connect-timeout 400ms -w 20s job -- true
+}
+
+# timing: each server must reply within a short --connect-timeout, which the test waits out.
+# bats test_tags=timing
 @test "if --connect-timeout ends the last attempt in a cluster, the message contains the error of another node" {
     local LISTENER=--tcp
     talker_start --tcp --repeat-last stall
