@@ -245,6 +245,22 @@ static void test_redis_url(void)
     refuses(WORDS("-u", "redis://h?protocol=3", RUN), NO_WORDS, "", STATUS_USAGE, "has a ? or #");
 }
 
+static void test_line_ends(void)
+{
+    static const char *const lists[] = {"redis://h:1\n", "redis://h:1\r\n", "redis://h:1\r",
+                                        "h:1\n\n",       "redis://h:1,\n",  "redis://h:1 \n"};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        const struct config *c = takes(WORDS("-u", lists[i], RUN), NO_WORDS, "");
+        CHECK(c->server_count == 1 && c->servers[0].port == 1, "line end %zu is ignored", i);
+    }
+    CHECK_INT(takes(WORDS(RUN), WORDS("REDISLOCK_URL=a b\n"), "")->server_count, 2,
+              "a quorum in REDISLOCK_URL may end with a line end");
+    refuses(WORDS(RUN), WORDS("REDIS_URL=redis://h?ssl=true\n"), "", STATUS_CONFIG, "asks for TLS");
+    refuses(WORDS("-u", "\n", RUN), NO_WORDS, "", STATUS_USAGE, "does not contain a server");
+    refuses(WORDS(RUN), WORDS("REDISLOCK_URL=redis://h:1\nhunter2\n"), "", STATUS_CONFIG,
+            "'redis://h:***' contains a blank or a control character");
+}
+
 static void test_secrets_out_of_sight(void)
 {
     const struct config *c = takes(WORDS("-u", "redis://u:hunter2@h/1", RUN), NO_WORDS, "");
@@ -296,6 +312,7 @@ int main(void)
     test_users();
     test_urls();
     test_redis_url();
+    test_line_ends();
     test_secrets_out_of_sight();
     fixture_end();
     return check_done();
