@@ -4,7 +4,7 @@ bench_tools := $(patsubst tests/bench/%.c,$(BUILD)/bench/%,$(wildcard tests/benc
 
 .PHONY: bench bench-docs run-bench bench-tools
 bench: ## compare the cost of redislock with a release and with flock(1) (SECTIONS=goals: only the main figures)
-	@tools/deps demo
+	@tools/deps check
 	@tests/tools/previous || [ $$? -eq 2 ]
 	@$(MAKE) --no-print-directory static
 	@$(MAKE) --no-print-directory run-bench

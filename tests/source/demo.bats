@@ -3,8 +3,8 @@
 
 load ../lib/common
 
-run_demo() {
-    run --separate-stderr "$ROOT/tools/demo"
+run_demo() { # [VARIABLE=VALUE]...
+    run --separate-stderr env "$@" "$ROOT/tools/demo"
     assert_status 0
     assert_no_stderr
     assert_line_output '^    web-1 [|] report.sh: the disk is full'
@@ -21,9 +21,15 @@ run_demo() {
     assert_line_output '^ +hosts .*web-3'
 }
 
-@test "without namespaces, the demo works and explains the host names" {
-    printf '#!/bin/sh\nexit 1\n' >"$ROOM/unshare"
-    chmod +x "$ROOM/unshare"
-    PATH=$ROOM:$PATH run_demo
+@test "the demo works with valkey-server, and without namespaces, for which it explains the host names" {
+    local name
+    mkdir "$ROOM/bin"
+    for name in cat env grep ln mktemp readlink rm sed sleep tail; do
+        ln -s "$(command -v "$name")" "$ROOM/bin"
+    done
+    printf '#!/bin/sh\nexec "%s" "$@"\n' "$(command -v redis-server)" >"$ROOM/bin/valkey-server"
+    printf '#!/bin/sh\nexit 1\n' >"$ROOM/bin/unshare"
+    chmod +x "$ROOM"/bin/{valkey-server,unshare}
+    run_demo PATH="$ROOM/bin"
     assert_line_output 'cannot set host names here'
 }

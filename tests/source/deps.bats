@@ -46,6 +46,19 @@ assert_command() {
     assert_equal "$(<"$ROOM/calls")" "-n true"$'\n'"$DEPS --install redis-server"
 }
 
+@test "with dnf, the demo gets Valkey if there is no server, and the tests get only Redis" {
+    mv "$ROOM/bin/apt-get" "$ROOM/bin/dnf"
+    run --separate-stderr deps demo
+    assert_command "$DEPS" --install valkey
+    run -1 deps check
+    assert_line_output ' --install .* redis '
+    refute_line_in "$output" valkey
+    program valkey-server 'exit 0'
+    run -0 deps demo
+    run -1 deps check
+    assert_line_output ' --install .* redis '
+}
+
 @test "without sudo, deps prints one command for root" {
     run --separate-stderr deps demo
     assert_command "$DEPS" --install redis-server
