@@ -69,6 +69,6 @@ add_server() {
     add_server "$(held_by other)" 'reply -NOAUTH Authentication required.'
     add_server "$(held_by "redislock1:$(printf %040d 1):1:held:1:9000:h:1:1:u:c")" 'reply -NOAUTH Authentication required.'
     add_server "$LOADING"
-    run -77 --separate-stderr quorum --connect-timeout 750ms job -- true
+    run -77 --separate-stderr quorum --connect-timeout 900ms job -- true
     assert_one_line NOAUTH
 }
