@@ -11,7 +11,7 @@ rewriting_start() {
     echo "$1" >"$ROOM/rewrite.sed"
     echo "sed -u -f $ROOM/rewrite.sed | socat - unix:$SOCK" >"$ROOM/rewrite"
     spawn front socat "unix-listen:$ROOM/front,fork" "exec:sh $ROOM/rewrite"
-    wait_until 10000 test -S "$ROOM/front"
+    wait_until 10000 redis-cli -s "$ROOM/front" ping # the socket exists before socat listens, and --doctor tries only once
     URL=unix://$ROOM/front
 }
 
