@@ -373,11 +373,12 @@ bool text_is_utf16(const char *bytes, size_t length)
     return surplus > (has_mark ? 0 : length / 3);
 }
 
+static const char dash[] = TEXT_DASH;
+static const char quote[] = "a typographic quote";
+static const char space[] = "a typographic space";
+
 const char *text_find_typographic(const char *string, size_t length)
 {
-    static const char dash[] = TEXT_DASH;
-    static const char quote[] = "a typographic quote";
-    static const char space[] = "a typographic space";
     static const struct {
         unsigned first;
         unsigned last;
@@ -396,6 +397,15 @@ const char *text_find_typographic(const char *string, size_t length)
                 return ranges[i].name;
     }
     return NULL;
+}
+
+bool text_has_quote(const char *string, size_t length)
+{
+    for (size_t at = 0; at < length && string[at] != '\0'; at++) {
+        if (strchr("\"'", string[at]) != NULL || text_find_typographic(string + at, 1) == quote)
+            return true;
+    }
+    return false;
 }
 
 static int lower_case(char c)

@@ -112,6 +112,9 @@ bool text_is_utf16(const char *bytes, size_t length);
 const char *text_find_typographic(const char *string, size_t length);
 #define TEXT_DASH "a typographic dash"
 
+/* Returns true if an ASCII or typographic quote begins in the first `length` bytes of a string. */
+bool text_has_quote(const char *string, size_t length);
+
 /*
  * Compares up to `length` bytes of two strings without regard to ASCII case. strncasecmp(3) would
  * bring 120 kB of locale tables into the memory of every run.

@@ -91,7 +91,8 @@ static struct lock *open_with_token(const struct config *config)
     struct lock *lock = lock_open(&settings);
     if (lock != NULL)
         return lock;
-    log_error("TOKEN is not a token that --acquire printed");
+    log_error("TOKEN is not a token that --acquire printed%s",
+              text_has_quote(token, 1) ? "; it begins with a quote" : "");
     return NULL;
 }
 

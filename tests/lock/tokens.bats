@@ -234,6 +234,8 @@ refute_blank() {
             assert_status 64
             assert_one_line '^redislock: job: TOKEN is not a token that --acquire printed$'
         done
+        REDISLOCK_TOKEN=\"$TOKEN\" run -64 --separate-stderr redislock "$mode" job
+        assert_one_line 'that --acquire printed; it begins with a quote$'
         run --separate-stderr redislock "$mode" job "$TOKEN" more
         assert_status 64
         run --separate-stderr redislock "$mode" job ''

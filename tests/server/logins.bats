@@ -42,6 +42,19 @@ END
     refute_line_stderr 'quotes|blank'
 }
 
+@test "a refused user with a quote, a blank or a line end gets a message with this cause" {
+    local user cause='the user contains a quote, a blank or a line end'
+    redis_use closed
+    for user in '"default"' "'default'" $'\xe2\x80\x9cdefault\xe2\x80\x9d' 'default ' $'default\n' $'default\r'; do
+        REDISLOCK_USER=$user REDISCLI_AUTH=open-sesame run -77 --separate-stderr lock job -- true
+        assert_one_line "WRONGPASS .*$cause"
+    done
+    URL=redis://default%20@127.0.0.1:$(redis_port closed) run -77 --separate-stderr lock job -- true
+    assert_one_line "a colon may be missing.*$cause"
+    REDISLOCK_USER=other REDISCLI_AUTH=open-sesame run -77 --separate-stderr lock job -- true
+    refute_line_stderr "$cause"
+}
+
 @test "a correct password may have quotes and a blank at its end" {
     PASSWORD='"quoted" '
     acl_user

@@ -261,6 +261,50 @@ static void test_line_ends(void)
             "'redis://h:***' contains a blank or a control character");
 }
 
+static void test_connection_strings(void)
+{
+    static const char *const values[] = {"cache:6380,password=hunter2=,ssl=True",
+                                         "cache,password=a/hunter2",
+                                         "cache,password=a:b@hunter2",
+                                         "cache:6380;password=a/hunter2",
+                                         "hunter2=",
+                                         "[fe80::1%cache=hunter2]",
+                                         "rediss://cache:6380,password=a#hunter2",
+                                         "valkey://u@cache;password=hunter2",
+                                         "redis+sentinel://cache,password=hunter2/m",
+                                         "redis+cluster://cache,password=hunter2",
+                                         "redis-cli -h cache -a hunter2",
+                                         "-ahunter2"};
+    static const char found[] = ": expected a server, but found an option";
+    char line[128];
+    for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+        refuses(WORDS("-u", values[i], RUN), NO_WORDS, "", STATUS_USAGE, found);
+        (void)snprintf(line, sizeof line, "REDIS_URL=%s", values[i]);
+        refuses(WORDS(RUN), WORDS(line), "", STATUS_CONFIG, found);
+        (void)snprintf(line, sizeof line, "REDISLOCK_URL=%s", values[i]);
+        refuses(WORDS(RUN), NO_WORDS, line, STATUS_CONFIG, found);
+        CHECK(strstr(loaded.message, "hunter2") == NULL && strstr(loaded.message, "cache") == NULL,
+              "no part of %s is shown", values[i]);
+    }
+    /* these are mistakes in a URL whose password contains = */
+    refuses(WORDS("-u", "u:pw=@h", RUN), NO_WORDS, "", STATUS_USAGE, "does not begin with");
+    refuses(WORDS("-u", "redis://:pw=", RUN), NO_WORDS, "", STATUS_USAGE, "has no host");
+    refuses(WORDS("-u", "redis://u:p=/w@h", RUN), NO_WORDS, "", STATUS_USAGE, "password with /");
+}
+
+static void test_hidden_quotes(void)
+{
+    static const char *const variables[] = {
+        "REDISLOCK_URL=\"redis://:hunter2@h:1\"", "REDISLOCK_URL='h,password=hunter2'",
+        "REDIS_URL=\u201credis://:hunter2@h:1\u201d", "REDISLOCK_PASSWORD_FILE=\"hunter2\""};
+    for (size_t i = 0; i < sizeof variables / sizeof variables[0]; i++) {
+        refuses(WORDS(RUN), WORDS(variables[i]), "", STATUS_CONFIG,
+                "the value begins with a quote");
+        CHECK(strstr(loaded.message, "hunter2") == NULL, "%s stays hidden", variables[i]);
+    }
+    refuses(WORDS("-u", "redis://:a'b@h:0", RUN), NO_WORDS, "", STATUS_USAGE, "1 to 65535\n");
+}
+
 static void test_secrets_out_of_sight(void)
 {
     const struct config *c = takes(WORDS("-u", "redis://u:hunter2@h/1", RUN), NO_WORDS, "");
@@ -313,6 +357,8 @@ int main(void)
     test_urls();
     test_redis_url();
     test_line_ends();
+    test_connection_strings();
+    test_hidden_quotes();
     test_secrets_out_of_sight();
     fixture_end();
     return check_done();

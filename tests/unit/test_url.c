@@ -55,6 +55,7 @@ static const struct expected good[] = {
     {"redis://:pw@[::1]:6", "::1", 6, 0, "", "pw", "redis://[::1]:6"},
     {"redis://u:a:b:c@h", "h", 6379, 0, "u", "a:b:c", "redis://h:6379"},
     {"redis://u:a@b@h", "h", 6379, 0, "u", "a@b", "redis://h:6379"},
+    {"redis://u=v:a=@h", "h", 6379, 0, "u=v", "a=", "redis://h:6379"},
     {"redis://u:a+b@h", "h", 6379, 0, "u", "a+b", "redis://h:6379"},
     {"redis://u:%40%3A%2F%23%25%2B%20%C3%A9%3F@h", "h", 6379, 0, "u", "@:/#%+ \xc3\xa9?",
      "redis://h:6379"},
@@ -69,6 +70,7 @@ static const struct expected good[] = {
      "unix:///run/redis.sock?db=3"},
     {"unix:///a%20b%3F", "/a b?", 0, 0, "", NULL, "unix:///a b?"},
     {"unix:///a+b@c:d", "/a+b@c:d", 0, 0, "", NULL, "unix:///a+b@c:d"},
+    {"unix:///a@b=c", "/a@b=c", 0, 0, "", NULL, "unix:///a@b=c"},
 };
 
 static void check_good(const struct expected *expected)
@@ -114,6 +116,8 @@ static const struct {
     {"rediss+sentinel://a,[fe80::1%25lo]/m", URL_SENTINEL, true, "a:26379 fe80::1%lo:26379", "m", 0,
      "rediss+sentinel://a:26379,[fe80::1%lo]:26379/m"},
     {"redis+sentinel://h/m/", URL_SENTINEL, false, "h:26379", "m", 0, "redis+sentinel://h:26379/m"},
+    {"redis+sentinel://h/m=", URL_SENTINEL, false, "h:26379", "m=", 0,
+     "redis+sentinel://h:26379/m="},
     {"REDIS+SENTINEL://a,b,c,d,e,f,g,h,i/m", URL_SENTINEL, false,
      "a:26379 b:26379 c:26379 d:26379 e:26379 f:26379 g:26379 h:26379 i:26379", "m", 0,
      "redis+sentinel://a:26379,b:26379,c:26379,d:26379,e:26379,f:26379,g:26379,h:26379,i:26379/m"},
@@ -258,6 +262,7 @@ static const struct {
     {"redis://h%20x", "has a host with an invalid character"},
     {"redis://h%3A1", "has a host with an invalid character"},
     {"redis://h%2F1", "has a host with an invalid character"},
+    {"redis://h%3D1", "has a host with an invalid character"},
     {"redis://h h", "contains a blank or a control character"},
     {"redis://h\n", "contains a blank or a control character"},
     {" redis://h", "contains a blank or a control character"},
@@ -354,6 +359,9 @@ static void test_redacted(void)
     check_redacted("rediss://u:secret@h:x", "rediss://***@***");
     check_redacted("unix:///s?password=secret", "unix:///s?***");
     check_redacted("redis://:secret@h:6379?password=x", "redis://***@h:6379?***");
+    check_redacted("redis://h/0,password=secret", "redis://h/0,password=***");
+    check_redacted("redis://h?password=se@cret", "redis://***@***");
+    check_redacted("redis://u:se@cr=et:word", "redis://***@***");
 }
 
 int main(void)

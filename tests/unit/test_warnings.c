@@ -38,6 +38,10 @@ static void test_names(void)
     }
     warns(WORDS(RUN), NO_WORDS, "REDISLOCK_PREFIX=\u201clock:\u201d", "typographic quote");
     CHECK_STRING(loaded.config.prefix, "\u201clock:\u201d", "the prefix is not changed");
+    warns(WORDS(RUN), WORDS("REDISLOCK_PREFIX='lock:'"), "", "begins with a quote");
+    warns(WORDS(RUN), WORDS("REDISLOCK_PREFIX=\"lock:\""), "", "begins with a quote");
+    CHECK_STRING(loaded.config.prefix, "\"lock:\"", "the prefix keeps its quotes");
+    is_silent(WORDS(RUN), NO_WORDS, "REDISLOCK_PREFIX=\"lock:o'clock:\"");
     is_silent(WORDS("nightly report", "echo", "\u2013"), NO_WORDS, "REDISLOCK_PREFIX=");
     is_silent(WORDS("voil\u00e0-\u30c7\u30fc\u30bf", "true"), NO_WORDS, "");
 }
