@@ -373,12 +373,12 @@ bool text_is_utf16(const char *bytes, size_t length)
     return surplus > (has_mark ? 0 : length / 3);
 }
 
-static const char dash[] = TEXT_DASH;
 static const char quote[] = "a typographic quote";
-static const char space[] = "a typographic space";
 
 const char *text_find_typographic(const char *string, size_t length)
 {
+    static const char dash[] = TEXT_DASH;
+    static const char space[] = "a typographic space";
     static const struct {
         unsigned first;
         unsigned last;

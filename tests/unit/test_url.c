@@ -234,6 +234,7 @@ static const struct {
     {"redis://[127.0.0.1]", "not an IPv6 address"},
     {"redis://[1:2]", "not an IPv6 address"},
     {"redis://[fe80::1%]", "not an IPv6 address"},
+    {"redis://[fe80::1%25a%3Db]", "not an IPv6 address"},
     {"redis://[%25lo]", "not an IPv6 address"},
     {"redis://[fe80::1%25l%2]", "has a % that is not followed"},
     {"redis://[11111:22222:33333:44444:55555:66666:77777:88888:99999]", "not an IPv6 address"},
