@@ -306,17 +306,19 @@ PY
 }
 
 @test "--list --watch searches for names for at most a twentieth of the time" {
-    local walk
+    local before delay=100 # a search takes at least this long
     create_states 1 1
-    other_keys 30000
+    proxy_start
+    proxy_do delay "$delay" s2c
     rcli config resetstat >/dev/null
-    spawn watch lock --list --json --watch=10ms
+    before=$(boottime_ms)
+    URL=$PROXY_URL spawn watch lock --list --json --watch=10ms
     wait_until 20000 lists_are 1
-    walk=$(calls scan)
-    wait_until 10000 lists_are 4
-    assert_equal "$(calls scan)" "$walk"
     create_states 2 2
     wait_until 60000 grep -q job-0002 "$ROOM/watch.out"
+    assert_between "$(($(boottime_ms) - before))" $((20 * delay)) 600000
+    # The lists go on between two searches, each of which is one SCAN.
+    wait_until 20000 eval 'lists_are $(($(calls scan) + 3))'
     process_end "$watch"
 }
 
