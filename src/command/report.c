@@ -6,6 +6,7 @@
 #include "command/report.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -218,6 +219,18 @@ static bool seems_another_job(const struct config *config, const struct lock_suc
            (success->other_once_ms != config->once_ms || success->other_is_local);
 }
 
+static bool is_about(int64_t duration_ms, int64_t wanted_ms)
+{
+    return llabs(duration_ms - wanted_ms) <= wanted_ms / 20;
+}
+
+/* The success alone is no sign: hosts with intervals, or frequent calls, also skip at that age. */
+static bool seems_whole_period(const struct config *config, const struct lock_success *success)
+{
+    return is_about(success->interval_ms, config->once_ms) &&
+           is_about(success->host_interval_ms, config->once_ms);
+}
+
 void report_done(const struct config *config, const struct lock_success *success)
 {
     int64_t ended_ago_ms = clock_boot_ms() - success->ended_ms;
@@ -244,6 +257,10 @@ void report_done(const struct config *config, const struct lock_success *success
         text_add_duration(&text, success->other_once_ms);
         log_warning("skipping this run: %s; give each job a name of its own, or use equal "
                     "lines everywhere if it is the same job",
+                    text.at);
+    } else if (seems_whole_period(config, success) && !by_hand && !config->quiet) {
+        log_warning("skipping this run: %s; --once seems to be the job's whole period; use a "
+                    "quarter of the period",
                     text.at);
     } else if (is_on_terminal(config)) {
         log_notice("%s", text.at);

@@ -92,6 +92,9 @@ struct lock_success {
     int64_t other_once_ms; /* its --once, if that or its program is not the same as ours; or 0 */
     char other_program[HOLDER_FIELD_MAX + 1];
     bool other_is_local; /* that run was on this host */
+
+    int64_t interval_ms;      /* from its request to ours */
+    int64_t host_interval_ms; /* from the previous request of this host to ours */
 };
 
 /* One of the runs that have started for the same scheduled time of --once. */

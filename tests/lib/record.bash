@@ -28,3 +28,19 @@ list_in() {
     echo 'wait 0' | "$REDISLOCK_TOOLS/pty" sh -c 'stty cols "$0" && exec "$@" 2>/dev/null' "$1" \
         "$REDISLOCK_BIN" -u "unix://$SOCK" --list | tr -d '\r'
 }
+
+# from HOST [OPTION]...: runs `job` on a host with this name. Its command is $PROGRAM (true).
+from() {
+    unshare "${AS_ROOT[@]}" --uts sh -c 'hostname "$0" && exec "$@"' "$1" \
+        "$REDISLOCK_BIN" -u "${URL:-unix://$SOCK}" "${@:2}" job -- "${PROGRAM:-true}"
+}
+
+# hours_pass NUMBER: makes all times in the record older.
+hours_pass() {
+    rcli eval 'local fields = redis.call("HGETALL", KEYS[1])
+        for i = 1, #fields, 2 do
+            redis.call("HSET", KEYS[1], fields[i], (string.gsub(fields[i + 1], "%w+", function(word)
+                return #word == 13 and tonumber(word) and string.format("%.0f", word - ARGV[1] * 3600000)
+            end)))
+        end' 1 "$(state_key job)" "$1"
+}

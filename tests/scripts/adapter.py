@@ -9,8 +9,8 @@ Reply = dict[str, Any]
 
 # The names of the items after the first word. Those after OK depend on the script.
 ITEMS = {
-    "HELD": "value left time holders ahead number failed_status mark pause pause_left pause_ids",
-    "DONE": "host ago duration other_once other_program",
+    "HELD": "value left time holders ahead number failed_status mark pause pause_left pause_ids host_interval",
+    "DONE": "host ago duration interval host_interval other_once other_program",
     "EXHAUSTED": "attempts",
     "SLOTS": "slots",
     "MISSING": "number",

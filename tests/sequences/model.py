@@ -169,6 +169,10 @@ class Model:
                 first.host == options.host and first.command != options.command)
             if is_other_job and self.one_has_missed and not self.one_is_down:
                 raise Ambiguous  # this server may answer with an earlier success, which causes no warning
+            done = self.record.use_once().done
+            assert done
+            # The warning about the whole period needs more exact times than the model has.
+            self.clock.require_before(done.plus(options.once_ms * 19 // 20), at=run.requested)
             self._exit(run, 0, "done" if run.requested == self.now else "done after a wait", message=is_other_job)
         elif options.attempts and self.record.attempts_of(run, self.clock) >= options.attempts and not any(
                 holder.run and holder.run.options.once_ms and not holder.is_residue for holder in self.holders):

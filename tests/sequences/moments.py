@@ -38,6 +38,12 @@ class Clock:
     def is_near(self, moment: Moment) -> bool:
         return moment.ms - moment.early_ms - self.now.ms < self.unit_ms
 
+    def require_before(self, moment: Moment, at: Moment) -> None:
+        """Avoids a step at or after the moment."""
+        if moment.ms <= at.ms:
+            raise Ambiguous
+        self.order.append((at, moment))
+
     def has_reached(self, moment: Moment, at: Moment) -> bool:
         """Returns true if the moment had come at the time of a step."""
         if moment.ms <= at.ms:

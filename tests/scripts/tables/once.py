@@ -50,6 +50,11 @@ row("a success of another program is pointed out",
     send=acquire(US, once=HOUR), reply=DONE_BY_OTHER | data(other_once=HOUR, other_program="report"),
     then=noted("done"))
 
+row("the reply has the times from the success and from our host's previous request to ours",
+    given=PAST | success(OTHER, FIRST) | data(hosts=lines(f"{NOW - HOUR}:us")),
+    send=acquire(US, once=HOUR, age=500), reply=DONE_BY_OTHER | data(interval=MINUTE - 500, host_interval=HOUR - 500),
+    then=noted("done", NOW - 500))
+
 row("a job can be marked as done by hand",
     given=PAST | JOB_DONE | data(once_ms=-1, once_job=f"{OTHER.start}:"),
     send=acquire(US, once=HOUR), reply=DONE_BY_OTHER | data(duration=-1),
@@ -73,8 +78,8 @@ row("a run that a delayed request has begun is taken back if the job is done",
 # --- The record of requests ---------------------------------------------------------------------------
 
 row("a skipped request is stored",
-    given=held_by(OTHER),
-    send=acquire(US, "skip", once=HOUR), reply=held(OTHER),
+    given=held_by(OTHER) | data(hosts=lines(f"{FIRST}:us")),
+    send=acquire(US, "skip", once=HOUR), reply=held(OTHER, host_interval=MINUTE),
     then=noted("held") | SKIPPED)
 
 row("a waiter stores only its first request",
