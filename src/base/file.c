@@ -337,6 +337,11 @@ static ssize_t take_password(const char *bytes, size_t length, struct secret *pa
     return secret_set(password, bytes + mark, line) ? 0 : fail_read(why, "out of memory", ENOMEM);
 }
 
+bool file_is_pem_text(const char *path)
+{
+    return strstr(path, "-----BEGIN") != NULL && access(path, F_OK) != 0;
+}
+
 bool file_read_password(const char *path, struct secret *password, const char **why)
 {
     const size_t size = PASSWORD_FILE_MAX + 5; /* with a byte order mark, CR and LF */

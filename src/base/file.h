@@ -33,6 +33,11 @@ size_t file_read_string(const char *path, char *buffer, size_t size);
  */
 ssize_t file_read(const char *path, bool only_trusted, char *buffer, size_t size, const char **why);
 
+/* Returns true if `path` is the text of a PEM file, which may be a private key, and not a path. */
+bool file_is_pem_text(const char *path);
+
+#define FILE_IS_PEM_TEXT "expected a path, but found a file's content"
+
 #define PASSWORD_FILE_MAX (64 * 1024)
 
 /*

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "cli/config_file.h"
 #include "cli/operands.h"
 #include "cli/setting.h"
@@ -228,10 +229,12 @@ static bool read_file(struct load *load)
     bool by_option = load->config->from[OPTION_CONFIG].source == SOURCE_COMMAND_LINE;
     const char *named = load->config->from[OPTION_CONFIG].value;
     const char *path = named != NULL ? named : REDISLOCK_CONFIG_FILE;
+    const char *source = by_option ? "--config" : "REDISLOCK_CONFIG";
     if (path[0] == '\0')
         return fail(load, by_option ? STATUS_USAGE : STATUS_CONFIG,
-                    "%s: '' is not the path of a file",
-                    by_option ? "--config" : "REDISLOCK_CONFIG");
+                    "%s: '' is not the path of a file", source);
+    if (file_is_pem_text(path))
+        return fail(load, STATUS_CONFIG, "%s: " FILE_IS_PEM_TEXT, source);
     if (named == NULL && access(path, F_OK) != 0 && errno == ENOENT)
         return true;
     load->config->file_text = malloc(CONFIG_FILE_SIZE);

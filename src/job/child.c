@@ -92,6 +92,15 @@ static char *find_file(char *command, char storage[PATH_MAX])
     return found ? storage : NULL;
 }
 
+void child_add_name(struct text *name, char *command)
+{
+    char storage[PATH_MAX];
+    size_t length = strcspn(command, " \t\n\v\f\r=");
+    const char *path = command[length] != '\0' ? find_file(command, storage) : NULL;
+    bool exists = path != NULL && access(path, F_OK) == 0;
+    text_add_bytes(name, command, exists ? strlen(command) : length);
+}
+
 static bool is_elf(const char *head)
 {
     return strncmp(head, "\177ELF", 4) == 0;

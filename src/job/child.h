@@ -29,6 +29,12 @@ struct child_environment {
 struct child_environment child_environment_make(char *const *caller, const char *name,
                                                 const char *key, int64_t fence, int slot);
 
+/*
+ * Adds the part of `command`, its argv[0], that may be stored in Redis. If there is no such file,
+ * this ends before the first white space or "=", because a shell line may contain a password.
+ */
+void child_add_name(struct text *name, char *command);
+
 struct child_request {
     char *const *argv; /* NULL-terminated; argv[0] is looked up in PATH */
     struct child_environment environment;
