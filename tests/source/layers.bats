@@ -103,6 +103,11 @@ refuses_script() { # LINES EXPECTED
     accepts_include base/secret.c '<sodium.h>'
 }
 
+@test "a TLS connection does not take a new BIO index, of which OpenSSL has only 127" {
+    run grep -r BIO_get_new_index "$ROOT/src"
+    [ "$status" -eq 1 ]
+}
+
 @test "only main.c calls exit, and only src/job calls _exit" {
     run grep -rnE '(^|[^_[:alnum:]])(exit|quick_exit|abort)[[:space:]]*\(' "$ROOT/src" --include='*.[ch]' \
         --exclude=main.c
