@@ -18,6 +18,9 @@ struct row {
  * @user_script: 7: -READONLY You can't write …") and what ACLs say inside scripts.
  */
 static const struct row table[] = {
+    /* These come first, because they name the user, who may be called READONLY. */
+    {"NOPERM User ", FAILURE_NO_PERMISSION, true},               /* also after EXECABORT */
+    {"ERR ACL failure in script", FAILURE_NO_PERMISSION, false}, /* 7.2 */
     {"NOSCRIPT", FAILURE_NO_SCRIPT, false},
     {"MOVED ", FAILURE_REDIRECTED, false},
     {"ASK ", FAILURE_REDIRECTED, false},
@@ -45,8 +48,7 @@ static const struct row table[] = {
     {"NOPERM", FAILURE_NO_PERMISSION, true},
     {"NOPUBSUB", FAILURE_DENIED, true}, /* our own scripts: the server lacks the command */
     {"DENIED", FAILURE_PROTECTED_MODE, false},
-    {"ERR ACL failure in script", FAILURE_NO_PERMISSION, false}, /* 7.2 */
-    {"can't run this command", FAILURE_NO_PERMISSION, true},     /* 7.0, inside a script */
+    {"can't run this command", FAILURE_NO_PERMISSION, true}, /* 7.0, inside a script */
     {"can't access at least one of the keys", FAILURE_NO_PERMISSION, true},
     {"ERR Protocol error: unauthenticated", FAILURE_NO_PASSWORD, false}, /* a long command */
     {"NOTATOMIC", FAILURE_NOT_ATOMIC, true},

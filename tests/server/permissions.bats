@@ -64,6 +64,18 @@ refused_without() {
     refused_without resetkeys '%R~lock:*'
 }
 
+# Redis 7.0 does not name the user in its errors, but Valkey does.
+@test "a user with the name of a temporary error is not taken for an outage" {
+    redis_start
+    rcli set lock:job other px 60000
+    local row
+    for row in evalsha:77 get:77 hincrby:75; do
+        rcli acl setuser READONLY reset on '>sesame' '~*' +@all "-${row%:*}"
+        REDISCLI_AUTH=sesame run lock --user READONLY --connect-timeout 5 --on-error run job -- true
+        assert_status "${row#*:}"
+    done
+}
+
 # aspnetcore-redis-rate-limiting#154, otovo/redis-rate-limiters#11, redisson#2734, node-redlock#287
 @test "TIME, TYPE, PTTL, HINCRBY, CONFIG, INFO, CLIENT and channels may be refused" {
     redis_start

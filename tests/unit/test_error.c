@@ -54,6 +54,13 @@ static const struct {
     {"NOPERM this user has no permissions to run the 'set' command", FAILURE_NO_PERMISSION},
     {"NOPERM this user has no permissions to access one of the keys used as arguments",
      FAILURE_NO_PERMISSION},
+    /* Redis 8.8 and Valkey 9.1 name the user */
+    {"NOPERM User READONLY has no permissions to run the 'evalsha' command", FAILURE_NO_PERMISSION},
+    {"EXECABORT Transaction discarded because of: NOPERM User LOADING has no permissions to run "
+     "the 'exec' command",
+     FAILURE_NO_PERMISSION},
+    {"ERR ACL failure in script: User WRONGTYPE has no permissions to run the 'set' command" SCRIPT,
+     FAILURE_NO_PERMISSION},
     {"ERR The user executing the script can't run this command or subcommand" SCRIPT,
      FAILURE_NO_PERMISSION},
     {"ERR The user executing the script can't access at least one of the keys mentioned in the "
