@@ -151,6 +151,21 @@ deployed() {
     [[ ! -e ran.publish.sh && ! -e ran.deploy.sh ]]
 }
 
+ends_helper() {
+    rcli flushall
+    redislock --once 1h job -- "$1"
+    redislock --status --within 1h job
+    wait_until 5000 process_gone "$(<helper.pid)"
+}
+
+@test "a script that ends its helper in a trap is a success for --once" {
+    at_home
+    printf '%s\n' '#!/bin/sh' 'exec sleep 60 3>&-' >helper.sh
+    printf '%s\n' '#!/bin/sh' "$(example helper)" 'echo $! >helper.pid' >script
+    chmod +x helper.sh script
+    in_shells ends_helper
+}
+
 @test "each script also works as the job of the line for the nightly report" {
     local name
     for name in attach attach-fence restart deploy; do
