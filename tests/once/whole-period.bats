@@ -26,7 +26,7 @@ skipped() {
     hours_pass 23
     skipped web-1 --once 24h
     assert_one_line "$WARNING"
-    PROGRAM=nice skipped web-2 --once 24h -w 4h
+    PROGRAM='nice' skipped web-2 --once 24h -w 4h
     assert_one_line "$WARNING"
     skipped web-1 --once 24h
     assert_no_stderr
