@@ -65,14 +65,15 @@ refused_without() {
 }
 
 # Redis 7.0 does not name the user in its errors, but Valkey does.
-@test "a user with the name of a temporary error is not taken for an outage" {
+@test "the name of a user is not taken for the code of an error" {
     redis_start
     rcli set lock:job other px 60000
-    local row
-    for row in evalsha:77 get:77 hincrby:75; do
-        rcli acl setuser READONLY reset on '>sesame' '~*' +@all "-${row%:*}"
-        REDISCLI_AUTH=sesame run lock --user READONLY --connect-timeout 5 --on-error run job -- true
-        assert_status "${row#*:}"
+    local row user command expected
+    for row in 'READONLY evalsha 77' 'READONLY get 77' 'READONLY hincrby 75' 'WRONGTYPE get 77'; do
+        read -r user command expected <<<"$row"
+        rcli acl setuser "$user" reset on '>sesame' '~*' +@all "-$command"
+        REDISCLI_AUTH=sesame run lock --user "$user" --connect-timeout 5 --on-error run job -- true
+        assert_status "$expected"
     done
 }
 

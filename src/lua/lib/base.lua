@@ -33,6 +33,11 @@ local function is_error(reply)
   return type(reply) == 'table' and reply['err'] ~= nil
 end
 
+-- Returns the text of such an error without the name of the user, who may be called READONLY.
+local function error_text(reply)
+  return (string.gsub(reply['err'], 'User %S+ has no permissions', ''))
+end
+
 -- Ends the script with an error on a replica, whose data may be old. Call this only if the tombstone does not exist, so
 -- that nothing changes.
 local function fail_on_replica()

@@ -20,7 +20,7 @@ local function refuse_if_not_a_lock()
   local reply = redis.pcall('GET', KEYS[1])
   if not is_error(reply) then
     lock_text = reply
-  elseif string.find(reply['err'], 'WRONGTYPE', 1, true) then
+  elseif string.find(error_text(reply), 'WRONGTYPE', 1, true) then
     return redis.error_reply('NOTALOCK the key holds a ' .. redis.call('TYPE', KEYS[1])['ok'])
   else
     return reply

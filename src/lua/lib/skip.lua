@@ -8,9 +8,7 @@ local function count_skip(token)
   end
   local failure = increment(FIELD.skips_total)
   if failure then
-    -- The error for a missing permission names the user, who may be called READONLY.
-    return string.find(failure['err'], 'READONLY', 1, true) and not string.find(failure['err'], 'no permissions', 1, true)
-      and failure
+    return string.find(error_text(failure), 'READONLY', 1, true) and failure
   end
   try_set_fields(FIELD.skip_ids, id .. string.sub(counted, 1, 9 * #id))
 end
