@@ -47,6 +47,7 @@ assert_in_use() {
     crash "$two"
     assert_in_use 'a job may still be running without the lock'
     crash "$one"
+    await_listeners 0 # its connection can outlast its main thread
     lock --forget job
     assert_equal "$(rcli dbsize)" 0
 }
