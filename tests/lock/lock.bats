@@ -225,10 +225,10 @@ fence() {
 
 # valkey#2651, redis#416, #217
 @test "fencing tokens increase even if the server's clock was set back" {
-    # A fencing token from the year 2040, as a wrong clock creates it
-    rcli hset "$(state_key job)" fence 2208988800000 >/dev/null
-    assert_equal "$(fence job)" 2208988800001
-    assert_equal "$(fence job)" 2208988800002
+    local ahead=$((($(date +%s) + 3650 * 86400) * 1000)) # as a wrong clock creates it
+    rcli hset "$(state_key job)" fence "$ahead" >/dev/null
+    assert_equal "$(fence job)" $((ahead + 1))
+    assert_equal "$(fence job)" $((ahead + 2))
 }
 
 @test "large fencing tokens are not rounded" {

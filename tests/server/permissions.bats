@@ -98,7 +98,7 @@ refused_without() {
     acl_user -time
     run as_user lock job -- sh -c 'echo $REDISLOCK_FENCE'
     local first=$output
-    assert_between "$first" 1700000000000 9999999999999
+    assert_between "$first" $((($(date +%s) - 3600) * 1000)) 9999999999999
     run as_user lock job -- sh -c 'echo $REDISLOCK_FENCE'
     assert_between "$output" $((first + 1)) 9999999999999
     run --separate-stderr as_user lock -s job -- touch "$ROOM/ran"
