@@ -112,6 +112,21 @@ assert_system_clean() {
     assert_system_clean
 }
 
+@test "beside the directory of another Redis, make demo installs nothing, but works with a server in PATH" {
+    allow_sudo NOPASSWD
+    install -d -o 7999 -g 7999 -m 700 "$SYSTEM/var/lib/redis"
+    run -2 as_user 'make -C "my source" demo'
+    assert_line_output '^deps: .*/var/lib/redis.*PATH'
+    refute_line_in "$output" 'as root'
+    [[ ! -L $SYSTEM/usr/bin/cc ]]
+    as_root 'cd /tmp && apt-get -qq download redis-tools && dpkg -x redis-tools_*.deb /opt/redis &&
+        apt-get -qq -y satisfy "$(dpkg -f redis-tools_*.deb Depends)" &&
+        ln -s redis-check-rdb /opt/redis/usr/bin/redis-server'
+    run -0 as_user 'PATH=/opt/redis/usr/bin:$PATH make -C "my source" demo'
+    assert_line_output '^The demo is complete'
+    assert_equal "$(stat -c '%u %g %a' "$SYSTEM/var/lib/redis")" '7999 7999 700'
+}
+
 # --- The crontab line of the README ---
 
 # assert_cron_runs PROGRAM: deletes the source, and lets cron start the line twice, as two hosts would.

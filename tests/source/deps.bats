@@ -77,6 +77,12 @@ assert_command() {
     assert_command "$DEPS" --install redis-server
 }
 
+@test "if deps itself refuses below sudo, it prints no command for root" {
+    program sudo '[ "$1" = -n ] || exit 3'
+    run -3 --separate-stderr deps demo
+    assert_no_stderr
+}
+
 @test "deps installs libjitterentropy only if OpenSSL names it, also if OpenSSL is not installed yet" {
     program cc 'case $1 in *jitter*) [ -e "$ROOM/libjitterentropy3-dev" ] || exit ;; esac' 'echo /found'
     program pkg-config 'case $* in *openssl) [ -e "$ROOM/libssl-dev" ] || exit ;; esac' '[ "$1" = --exists ] || echo "$MORE"'
