@@ -8,6 +8,7 @@ load ../lib/trouble
 
 OWN_SERVER='give redislock a dedicated server \(docs/setup\.md\)$'
 OPEN="^warning +everybody who can reach this server can access the locks.*$OWN_SERVER"
+REFUSED="^warning +the server has refused commands.*$OWN_SERVER"
 
 setup() {
     common_setup
@@ -66,6 +67,32 @@ rewrite_ends_with() {
     info_is 'aof_enabled:0\r\naof_last_bgrewrite_status:err\r\n'
     run lock --doctor
     refute_line_in "$output" 'could not be written'
+}
+
+@test "--doctor warns after a restart exactly if a default user without permissions has cost the data" {
+    redis_start --appendonly yes --user default off --user job on ">$PASSWORD" '~*' '&*' +@all
+    run -0 as_user lock --doctor
+    assert_line_output '^ok +locks survive a restart .* if the default user has all permissions$'
+    as_user lock --once 1h job -- true
+    redis_restart
+    as_user lock --once 1h job -- touch "$ROOM/repeated"
+    run -0 as_user lock --doctor
+    if [[ -e $ROOM/repeated ]]; then # depends on the server's version
+        assert_line_output "$REFUSED"
+        refute_line_in "$output" 'survive a restart'
+    else
+        refute_line_in "$output" "$REFUSED"
+    fi
+}
+
+@test "--doctor warns of refused commands also without an append-only file, but not if INFO does not count them" {
+    info_is 'aof_enabled:0\r\nunexpected_error_replies:1\r\n'
+    run lock --doctor
+    assert_line_output "$REFUSED"
+    info_is 'aof_enabled:1\r\n'
+    run lock --doctor
+    refute_line_in "$output" "$REFUSED|unexpected_error_replies"
+    assert_line_output '^ok +locks survive a restart'
 }
 
 @test "--doctor warns once about a server that needs no login, wherever its own password comes from" {

@@ -151,6 +151,11 @@ static void examine_persistence(const struct reply *info)
 {
     int64_t aof = doctor_info_number(info, "aof_enabled");
     bool rewrite_failed = reports_error(info, "aof_last_bgrewrite_status");
+    /* Many servers replay transactions as the default user (redis#14541, valkey#3983). */
+    bool has_refused = doctor_info_number(info, "unexpected_error_replies") > 0;
+    if (has_refused)
+        doctor_warn("the server has refused commands from its append-only file or a primary, so it "
+                    "may have lost data: read its log, or " ADVICE_OWN_SERVER);
     if (reports_error(info, "rdb_last_bgsave_status"))
         doctor_warn("the last background save failed, so the server may refuse writes (MISCONF): "
                     "free space on its disk, and read its log");
@@ -166,8 +171,9 @@ static void examine_persistence(const struct reply *info)
             "all programs: free space on the server's disk, and read its log");
     else if (rewrite_failed) /* aof_current_size can be above 0 although there is no file */
         doctor_warn("the last rewrite of the append-only file has failed: read the server's log");
-    else
-        doctor_ok("locks survive a restart (append-only file)");
+    else if (!has_refused)
+        doctor_ok(
+            "locks survive a restart (append-only file) if the default user has all permissions");
 }
 
 /* A failover turns one replica into the primary, so --wait-replicas needs one to spare. */
