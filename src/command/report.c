@@ -260,7 +260,8 @@ void report_done(const struct config *config, const struct lock_success *success
                     text.at);
     } else if (seems_whole_period(config, success) && !by_hand && !config->quiet) {
         log_warning("skipping this run: %s; --once seems to be the job's whole period; use a "
-                    "quarter of the period",
+                    "quarter of the period, or nine tenths if the hosts can start a quarter or "
+                    "more apart",
                     text.at);
     } else if (is_on_terminal(config)) {
         log_notice("%s", text.at);

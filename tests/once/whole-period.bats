@@ -7,7 +7,8 @@ load ../lib/locks
 load ../lib/record
 load ../lib/servers
 
-WARNING="skipping this run: already done by .*; --once seems to be the job's whole period; use a quarter"
+WARNING="skipping this run: already done by .*; --once seems to be the job's whole period; use a quarter of the period, "
+WARNING+='or nine tenths if the hosts can start a quarter or more apart$'
 
 setup() {
     one_server_setup
