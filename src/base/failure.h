@@ -45,6 +45,7 @@ enum failure {
     FAILURE_CLOSED,          /* by the server, or reset */
     FAILURE_TLS_BROKEN,      /* the same with TLS, or an error in its protocol */
     FAILURE_NOT_TLS,         /* rediss://, but the server does not use TLS */
+    FAILURE_OLD_TLS,         /* this host allows no version of TLS that the server offers */
     FAILURE_NOT_A_SENTINEL,  /* the command SENTINEL is unknown */
     FAILURE_UNKNOWN_PRIMARY, /* the sentinel does not monitor the name in the URL */
 
@@ -69,6 +70,7 @@ enum failure {
     FAILURE_OLD_CERTIFICATE,    /* the server's certificate has expired */
     FAILURE_UNKNOWN_AUTHORITY,  /* it is not trusted for any other reason */
     FAILURE_CLIENT_CERTIFICATE, /* the server refuses ours, or requires one */
+    FAILURE_TLS_VERSION,        /* the server refuses our versions of TLS */
 
     /* Special cases of FAILURE_DENIED */
     FAILURE_NO_PERMISSION,     /* for a command, key or channel; the login has worked */
@@ -96,6 +98,10 @@ enum failure {
 
 /* The advice if a remedy would change the server, which other programs may use too. */
 #define ADVICE_OWN_SERVER "give redislock a dedicated server (docs/setup.md)"
+
+#define ADVICE_TLS_VERSION                                                                         \
+    "MinProtocol in openssl.cnf and the server's tls-protocols must allow a common version, TLS "  \
+    "1.2 or later"
 
 struct failure_info {
     bool is_temporary; /* it may pass by itself, so try again */

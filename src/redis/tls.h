@@ -51,7 +51,7 @@ struct tls_module {
     void (*close)(struct tls_session *session);
 };
 
-#define TLS_MODULE_VERSION 3 /* also changes with struct text, struct url and enum failure */
+#define TLS_MODULE_VERSION 4 /* also changes with struct text, struct url and enum failure */
 
 /* Returns the module, and loads it if necessary. Returns NULL if it cannot be loaded. */
 const struct tls_module *tls_load(struct text *why);

@@ -27,6 +27,8 @@ static const char *const advice_table[FAILURE_COUNT] = {
 
     [FAILURE_NEEDS_TLS] = "",
     [FAILURE_NOT_TLS] = "use redis://, or the server's TLS port",
+    [FAILURE_OLD_TLS] = "",
+    [FAILURE_TLS_VERSION] = ADVICE_TLS_VERSION,
     [FAILURE_UNTRUSTED] = "check --cacert, --cert, --key and --sni",
     [FAILURE_WRONG_NAME] = "use a name from the certificate in --url or --sni",
     [FAILURE_OLD_CERTIFICATE] = "renew the server's certificate",
