@@ -70,7 +70,7 @@ rewrite_ends_with() {
 }
 
 @test "--doctor warns after a restart exactly if a default user without permissions has cost the data" {
-    redis_start --appendonly yes --user default off --user job on ">$PASSWORD" '~*' '&*' +@all
+    redis_start --appendonly yes --user default off --user job on ">$PASSWORD" '~*' +@all
     run -0 as_user lock --doctor
     assert_line_output '^ok +locks survive a restart .* if the default user has all permissions$'
     as_user lock --once 1h job -- true

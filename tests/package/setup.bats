@@ -93,7 +93,9 @@ assert_system_clean() {
 @test "without sudo, make demo prints one command, after which it works" {
     run -2 as_user 'make -C "my source" demo'
     assert_equal "$(grep -c '^    ' <<<"$output")" 1
-    as_root "$(grep '^    ' <<<"$output")"
+    for _ in 1 2; do # the second time, Debian's own unit must not count as that of another Redis
+        as_root "$(grep '^    ' <<<"$output")"
+    done
     run -0 as_user 'make -C "my source" demo'
     assert_system_clean
 }
@@ -114,7 +116,8 @@ assert_system_clean() {
 
 @test "beside the directory of another Redis, make demo installs nothing, but works with a server in PATH" {
     allow_sudo NOPASSWD
-    install -d -o 7999 -g 7999 -m 700 "$SYSTEM/var/lib/redis"
+    install -d -o 7999 -g 7999 -m 700 "$SYSTEM/srv/volume"
+    ln -s /srv/volume "$SYSTEM/var/lib/redis"
     run -2 as_user 'make -C "my source" demo'
     assert_line_output '^deps: .*/var/lib/redis.*PATH'
     refute_line_in "$output" 'as root'
@@ -124,7 +127,7 @@ assert_system_clean() {
         ln -s redis-check-rdb /opt/redis/usr/bin/redis-server'
     run -0 as_user 'PATH=/opt/redis/usr/bin:$PATH make -C "my source" demo'
     assert_line_output '^The demo is complete'
-    assert_equal "$(stat -c '%u %g %a' "$SYSTEM/var/lib/redis")" '7999 7999 700'
+    assert_equal "$(stat -c '%u %g %a' "$SYSTEM/srv/volume")" '7999 7999 700'
 }
 
 # --- The crontab line of the README ---

@@ -101,7 +101,7 @@ refuses() { # PATH COMMAND...
         new_system "$path"
         package redis-tools 'install ok installed'
         refuses "$path" deps
-        [[ $path != @(etc|lib)/* ]] || refuses "$path" page
+        [[ $path != @(etc|lib|usr/local)/* ]] || refuses "$path" page
     done
 }
 
