@@ -9,7 +9,8 @@ memory_start() {
         MEMORY=$mount/redislock-$BASHPID
         mkdir "$MEMORY" 2>/dev/null || { MEMORY= && continue; }
         for limit in limit_in_bytes memsw.limit_in_bytes max; do
-            [[ ! -e $MEMORY/memory.$limit ]] || printf '%dK' "$1" >"$MEMORY/memory.$limit"
+            # A subshell gets no SIGCHLD. With a pending signal, cgroup v1 refuses the limit.
+            [[ ! -e $MEMORY/memory.$limit ]] || (printf '%dK' "$1" >"$MEMORY/memory.$limit")
         done
         [[ ! -e $MEMORY/memory.swap.max ]] || printf 0 >"$MEMORY/memory.swap.max"
         [[ ! -e $MEMORY/memory.oom_control && ! -e $MEMORY/memory.max ]] || return 0
