@@ -29,7 +29,7 @@ enum connection_probes {
 
 struct connection {
     int fd;                         /* -1: closed */
-    struct resolve_address address; /* with TCP: where it was opened to */
+    struct resolve_address address; /* where it was opened to */
     const struct tls_module *module;
     struct tls_session *session; /* NULL: without TLS */
     enum connection_probes probes;

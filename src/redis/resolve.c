@@ -193,11 +193,15 @@ static struct host *host_add(const char *name, uint16_t port)
     return host;
 }
 
+bool resolve_same_address(const struct resolve_address *a, const struct resolve_address *b)
+{
+    return a->length == b->length && memcmp(&a->to, &b->to, a->length) == 0;
+}
+
 static void put_first(struct resolve_result *known, const struct resolve_address *address)
 {
     for (int i = 1; i < known->count; i++) {
-        if (known->addresses[i].length != address->length ||
-            memcmp(&known->addresses[i].to, &address->to, address->length) != 0)
+        if (!resolve_same_address(&known->addresses[i], address))
             continue;
         const struct resolve_address first = known->addresses[i];
         memmove(&known->addresses[1], &known->addresses[0], (size_t)i * sizeof(first));

@@ -9,8 +9,10 @@
 #define REDISLOCK_REDIS_RESOLVE_H
 
 #include <netinet/in.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 
 #include "base/clock.h"
 #include "base/failure.h"
@@ -24,6 +26,7 @@ struct resolve_address {
         struct sockaddr any;
         struct sockaddr_in v4;
         struct sockaddr_in6 v6;
+        struct sockaddr_un local; /* never the result of a lookup */
     } to;
 };
 
@@ -31,6 +34,8 @@ struct resolve_result {
     int count;
     struct resolve_address addresses[RESOLVE_ADDRESSES_MAX]; /* in the order in which to try them */
 };
+
+bool resolve_same_address(const struct resolve_address *a, const struct resolve_address *b);
 
 /*
  * Finds at least one address of `host`, which may be an IP address, too. If addresses are known, it
