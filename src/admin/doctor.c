@@ -109,6 +109,7 @@ static void examine_primaries(struct examination *examination, struct server *se
         doctor_fail_request(doctor, FAILURE_OS, "out of memory");
         return;
     }
+    doctor->has_nodes = url->scheme == URL_SENTINEL || url->scheme == URL_CLUSTER;
     size_t count = doctor_cluster_find(doctor, server, url, primaries);
     /* A single primary does not redirect, so it works even if it announces a wrong address. */
     if (count <= 1) {

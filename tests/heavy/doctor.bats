@@ -65,6 +65,37 @@ rewriting_start() {
     done
 }
 
+assert_not_local() { # URL [STATUS]
+    URL=$1 run "-${2:-0}" lock --doctor
+    assert_line_output '^warning +the connection is not encrypted'
+    refute_line_in "$output" 'does not leave this host'
+}
+
+@test "--doctor warns about a plain connection to a Sentinel or a cluster on this host, because they can name another one" {
+    cluster_start 0
+    assert_not_local "redis+cluster://127.0.0.1:$(redis_port n1)"
+    assert_not_local "redis://127.0.0.1:$(redis_port n1)"
+
+    _cluster_node alone
+    rcli_at alone cluster addslots {0..16383}
+    wait_until 30000 eval 'rcli_at alone cluster info | grep -q cluster_state:ok'
+    assert_not_local "redis://127.0.0.1:$(redis_port alone)"
+    rcli_at alone acl setuser default -info
+    assert_not_local "redis://127.0.0.1:$(redis_port alone)"
+    rcli_at alone acl setuser default +info -cluster
+    assert_not_local "redis://127.0.0.1:$(redis_port alone)"
+
+    redis_start main --tcp
+    sentinel_start watch "$(redis_port main)" 1
+    assert_not_local "redis+sentinel://127.0.0.1:$(redis_port watch)/mymaster"
+    assert_not_local "redis://127.0.0.1:$(redis_port watch)" 69
+
+    # the next server of a quorum is judged on its own
+    redis_start other --tcp
+    URL=$(for name in alone main other; do echo "redis://127.0.0.1:$(redis_port "$name")"; done | xargs) run -0 lock --doctor
+    assert_equal "$(grep -c 'does not leave this host' <<<"$output")" 2
+}
+
 @test "--doctor finds the one primary of a cluster that needs no login" {
     local node
     cluster_start 0

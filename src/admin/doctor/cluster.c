@@ -38,8 +38,7 @@ static size_t read_primaries(const struct reply *ranges, const struct url *url,
     return count;
 }
 
-size_t doctor_cluster_find(const struct doctor *doctor, struct server *server,
-                           const struct url *url,
+size_t doctor_cluster_find(struct doctor *doctor, struct server *server, const struct url *url,
                            struct doctor_primary primaries[SERVER_MASTERS_MAX])
 {
     const struct reply *reply =
@@ -50,6 +49,7 @@ size_t doctor_cluster_find(const struct doctor *doctor, struct server *server,
     reply = doctor_server_ask(doctor, server, (const char *const[]){"CLUSTER", "SLOTS", NULL});
     size_t count =
         reply != NULL && reply->kind == REPLY_ARRAY ? read_primaries(reply, url, primaries) : 0;
+    doctor->has_nodes |= enabled > 0 || count > 0;
     if (count == 0 && (enabled > 0 || (enabled < 0 && url->scheme == URL_CLUSTER)))
         doctor_warn("cannot check the other nodes of the cluster, because CLUSTER SLOTS %s",
                     reply == NULL ? "is refused: allow +cluster|slots"

@@ -16,10 +16,10 @@ struct doctor_primary {
 
 /*
  * Finds the primaries of the cluster to which the server at `url` belongs, and returns their number.
- * Returns 0 if there is no cluster, or after a warning if they are unknown.
+ * Returns 0 if there is no cluster, or after a warning if they are unknown. Sets doctor.has_nodes
+ * if there is a cluster.
  */
-size_t doctor_cluster_find(const struct doctor *doctor, struct server *server,
-                           const struct url *url,
+size_t doctor_cluster_find(struct doctor *doctor, struct server *server, const struct url *url,
                            struct doctor_primary primaries[SERVER_MASTERS_MAX]);
 
 /* Adds up to 10 digits to a key without braces, so that it belongs to `hash_slot`. */

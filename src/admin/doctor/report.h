@@ -10,7 +10,8 @@
 
 struct doctor {
     const struct config *config;
-    int status; /* of the first failure */
+    int status;     /* of the first failure */
+    bool has_nodes; /* the current URL leads to a Sentinel or a cluster */
 };
 
 /* Prints one line to stdout. Control characters are escaped. */
