@@ -105,6 +105,15 @@ refuses() { # PATH COMMAND...
     done
 }
 
+@test "a redis.conf without a package is refused beside redis-tools, unless it is empty" {
+    new_system etc/redis/redis.conf
+    package redis-tools 'install ok installed'
+    refuses etc/redis/redis.conf deps
+    refuses etc/redis/redis.conf page
+    : >etc/redis/redis.conf
+    installs deps
+}
+
 @test "a new system, empty directories, lost+found and a mask are accepted" {
     local OWNER
     installs deps
@@ -125,8 +134,8 @@ refuses() { # PATH COMMAND...
     package redis-server 'hold ok installed' etc/init.d/redis-server "lib/$UNIT"
     installs deps
     installs page
-    new_system var/lib/redis/dump.rdb etc/init.d/redis-server
+    new_system var/lib/redis/dump.rdb etc/init.d/redis-server etc/redis/redis.conf
     package redis-tools 'deinstall ok config-files'
-    package redis-server 'deinstall ok config-files' etc/init.d/redis-server
+    package redis-server 'deinstall ok config-files' etc/init.d/redis-server etc/redis/redis.conf
     installs deps
 }
