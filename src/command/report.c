@@ -303,6 +303,18 @@ void report_stopping(const char *job, const char *reason, const char *loss, int 
     log_warning("%s", text.at);
 }
 
+void report_job_behind_client(const char *command)
+{
+    static const char *const clients[] = {"docker", "docker-compose", "podman", "kubectl", "ssh"};
+    const char *slash = strrchr(command, '/');
+    const char *program = slash != NULL ? slash + 1 : command;
+    for (size_t i = 0; i < sizeof(clients) / sizeof(clients[0]); i++)
+        if (strcmp(program, clients[i]) == 0)
+            log_warning("the job behind '%s' may continue without the lock; check that it has "
+                        "ended, and start redislock where the job runs",
+                        program);
+}
+
 /* --- Failures --------------------------------------------------------------------------------- */
 
 int report_failure_status(const struct config *config, enum failure failure)

@@ -59,6 +59,9 @@ void report_once_succeeded(const struct config *config, int64_t requested_ms);
  */
 void report_stopping(const char *job, const char *reason, const char *loss, int signal);
 
+/* Warns if `command` is a client such as docker or ssh, whose job our signals do not reach. */
+void report_job_behind_client(const char *command);
+
 /*
  * Returns the exit status for a failure. If the server's address is wrong, it depends on where the
  * address was set.
