@@ -304,21 +304,24 @@ containers() {
     assert_equal "$(sort served | tr '\n' ' ')" 'one as 1 three as 1 two as 1 '
 }
 
-@test "TERM ends the wait or the migration of a container, which then does not serve" {
+@test "TERM or QUIT ends the wait or the migration of a container, which then does not serve" {
     containers
-    container one
-    wait_until 10000 test -s migrations
-    container two
-    wait_until 10000 queue_length_is migrate 1
-    local host
-    for host in two one; do
-        kill -TERM "$(pgrep -P "${!host}")"
-        reap "$host"
-        assert_status 143
+    local signal host
+    for signal in TERM QUIT; do
+        rm -f migrations
+        container one
+        wait_until 10000 test -s migrations
+        container two
+        wait_until 10000 queue_length_is migrate 1
+        for host in two one; do
+            kill "-$signal" "$(pgrep -P "${!host}")"
+            reap "$host"
+            assert_status 143
+        done
+        assert_no_key lock:migrate
+        assert_equal "$(cat migrations)" start
+        [[ ! -e served ]]
     done
-    assert_no_key lock:migrate
-    assert_equal "$(cat migrations)" start
-    [[ ! -e served ]]
 }
 
 @test "a container whose migration fails or is killed does not serve, and the lock becomes free" {
