@@ -118,3 +118,13 @@ assert_application_has_its_port() {
     on server "$command"
     assert_equal "$(on server 'systemctl is-enabled redis-server && redis-cli dbsize' | xargs)" 'enabled 0'
 }
+
+@test "after apt remove, step 1 stops, and its last two commands bring back only the dedicated server" {
+    on server 'systemctl stop redis-server@redislock && apt remove redis-server redis-tools && systemctl start valkey-server'
+    run -1 follow packages
+    assert_line_output '^stop: '
+    on server "$(example packages | grep -E '^(systemctl|apt) ')"
+    container_reboot server
+    assert_application_has_its_port
+    on server 'redislock --once 1h done -- false' deploy
+}
