@@ -120,7 +120,7 @@ void server_disconnect(struct server *server);
 
 /* --- The subscription of a holder --- */
 
-/* Returns true if a subscription is worth trying, and there is time for four round trips. */
+/* Returns true if a subscription is worth trying, and there is time for it. */
 bool server_should_subscribe(const struct server *server, const struct deadline *deadline);
 
 /*

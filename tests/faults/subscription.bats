@@ -69,6 +69,21 @@ assert_doctor_warns() {
     await_listeners 1
 }
 
+# The job replaces /etc/hosts by a FIFO without a writer, so that every later lookup hangs.
+@test "a holder subscribes while the lookup of its server's name hangs" {
+    unshare "${AS_ROOT[@]}" --mount mount --bind /dev/null /etc/hosts || skip 'optional: needs a mount namespace'
+    redis_start main --tcp
+    mkfifo "$ROOM/hosts"
+    spawn holder unshare "${AS_ROOT[@]}" --mount "$REDISLOCK_BIN" -u "redis://localhost:$(redis_port main)" -t 10m \
+        -v job -- sh -c 'mount --bind "$0" /etc/hosts && exec sleep 99' "$ROOM/hosts"
+    await_listeners 1
+    wait_until 10000 renewed holder 2 # a renewal in progress would wait less for the lookup
+    rcli client kill user default
+    await_listeners 1
+    rcli flushall
+    assert_refused
+}
+
 # timing: the lease is short, so that there are many renewals.
 # bats test_tags=timing
 @test "a refused subscription is repeated, but less and less often" {
