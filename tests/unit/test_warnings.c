@@ -90,6 +90,11 @@ static void test_ignored_options(void)
     warns(WORDS("--acquire", "--min-hold=1m", "job"), NO_WORDS, "", "use --release --min-hold");
     is_silent(WORDS("--acquire", "job"), NO_WORDS, "REDISLOCK_MIN_HOLD=1m");
     warns(WORDS(RUN), WORDS("REDISLOCK_ATTEMPTS=1"), SERVER, "use --attempts instead");
+    warns(WORDS("--attach", "-q", "--wait-descendants", "job"), NO_WORDS, "",
+          "remove this call, and run the script with 'redislock --wait-descendants'");
+    is_silent(WORDS("--attach", "job"), WORDS("REDISLOCK_WAIT_DESCENDANTS=1"), SERVER);
+    is_silent(WORDS("--attach", "job"), NO_WORDS, "REDISLOCK_WAIT_DESCENDANTS=1");
+    is_silent(WORDS("--wait-descendants", RUN), NO_WORDS, "");
 }
 
 static void test_causes(void)
