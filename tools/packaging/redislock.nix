@@ -3,7 +3,7 @@
 
 stdenv.mkDerivation {
   pname = "redislock";
-  version = "1.0.7";
+  version = "1.0.8";
   src = lib.cleanSource ../..;
 
   nativeBuildInputs = [ pkg-config ];
