@@ -74,10 +74,10 @@ assert_doctor_warns() {
     unshare "${AS_ROOT[@]}" --mount mount --bind /dev/null /etc/hosts || skip 'optional: needs a mount namespace'
     redis_start main --tcp
     mkfifo "$ROOM/hosts"
-    spawn holder unshare "${AS_ROOT[@]}" --mount "$REDISLOCK_BIN" -u "redis://localhost:$(redis_port main)" -t 10m \
-        -v job -- sh -c 'mount --bind "$0" /etc/hosts && exec sleep 99' "$ROOM/hosts"
+    spawn holder unshare "${AS_ROOT[@]}" --mount "$REDISLOCK_BIN" -u "redis://localhost:$(redis_port main)" -t 10m job \
+        -- sh -c 'mount --bind "$0" /etc/hosts && exec sleep 99' "$ROOM/hosts"
     await_listeners 1
-    wait_until 10000 renewed holder 2 # a renewal in progress would wait less for the lookup
+    pause 1 # the slow renewal is repeated, and a reconnection within it would wait less for the lookup
     rcli client kill user default
     await_listeners 1
     rcli flushall
