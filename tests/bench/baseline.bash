@@ -29,8 +29,7 @@ goals_baseline() {
         "$bin" -u "${urls[-1]}" --acquire -t 1h new-busy >/dev/null
     done
     compare_versions 0 job
-    # The baseline's watchdog process shares its memory. Ours is forked, to have its own title and to survive an OOM kill.
-    goal "run / version $baseline_version" "$wall" 1.15
+    goal "run / version $baseline_version" "$wall" 1.02
     goal "server's time for a run / version $baseline_version" "$cost" 1.02
     compare_versions 75 busy
     goal "exit because the lock is held / version $baseline_version" "$wall" 1.05
