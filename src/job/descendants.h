@@ -22,7 +22,10 @@ struct descendants {
     int64_t since_ms; /* clock_boot_ms when the job was started: older children do not count */
     pid_t first; /* of the children that started in the same tick, those before it do not count */
     pid_t group; /* its orphans count as children of a root that cannot adopt them; 0: none */
-    /* NULL, or "NAME=value" strings that a child of root must have in its environment */
+    /*
+     * NULL, or "NAME=value" strings that a child of root must have in its environment. An ending
+     * process may not show them, so its children then count as children of root already.
+     */
     char *const *markers;
 };
 
@@ -57,7 +60,7 @@ int descendants_signal_marked(const struct process_table *table, unsigned mark, 
 /* Returns true if `process` is a child of the root, or an orphan that counts as one. */
 bool descendants_is_below_root(const struct descendants *who, const struct process *process);
 
-/* Returns true if, in addition, it belongs to the job. */
+/* Returns true if it counts as a child of the root (see also `markers`), and belongs to the job. */
 bool descendants_is_child(const struct descendants *who, const struct process *process);
 
 /*

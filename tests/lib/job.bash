@@ -27,6 +27,22 @@ another_watchdog() {
     now=$(watchdog_of "${2:-$job}") && [[ $now != "$1" ]]
 }
 
+# kill_redislock PID: kills redislock PID, and waits until its watchdog process has done its work.
+kill_redislock() {
+    local watchdog
+    watchdog=$(watchdog_of "$1")
+    kill -KILL "$1"
+    wait_until 10000 process_gone "$watchdog"
+}
+
+# terminate_command PID: sends TERM to redislock PID, and waits until a new watchdog process watches the rest of the job.
+terminate_command() {
+    local watchdog
+    watchdog=$(watchdog_of "$1")
+    kill -TERM "$1"
+    wait_until 10000 another_watchdog "$watchdog" "$1"
+}
+
 _child_called() {
     local children child
     read -ra children <"/proc/$2/task/$2/children"
