@@ -4,6 +4,8 @@
  * belong to the job. If the system refuses a subreaper, orphans go to another process, and only
  * those in the command's own process group can be recognized.
  *
+ * A watchdog process sends only CONT to that of an inner run, which ends by itself after its job.
+ *
  * Like those of process.h, these functions do not use malloc.
  */
 #ifndef REDISLOCK_JOB_DESCENDANTS_H

@@ -62,6 +62,26 @@ hangs() {
         [[ -s $ROOM/strace ]]
 }
 
+@test "if the outer run dies while the inner watchdog process searches, the inner job still ends" {
+    need_root_to_look
+    local inner watchdog
+    spawn job lock outer -- "$REDISLOCK_BIN" -u "unix://$SOCK" inner -c \
+        'echo "$PPID" >"$ROOM/inner"; setsid "$WITNESS" --out "$ROOM/step" --tick 20; true'
+    wait_until 10000 tickers "$ROOM/step" 1
+    inner=$(<"$ROOM/inner")
+    watchdog=$(watchdog_of "$inner")
+    spawn holder strace -o "$ROOM/strace" -p "$watchdog" -e trace=getdents64 -e inject=getdents64:delay_enter=60000000
+    wait_for_line "$ROOM/holder.err" attached
+    freeze "$job" # it would kill the inner job
+    kill -KILL "$inner"
+    wait_until 5000 hangs "$watchdog" "$watchdog"
+    kill -KILL "$job"
+    reap job
+    process_end "$holder" KILL # the search continues
+    wait_until 10000 process_gone "$watchdog"
+    assert_no_process "$(ticker_pids "$ROOM/step")"
+}
+
 @test "if the renewal thread cannot be started, the command is stopped before the lock expires" {
     without_leak_search
     spawn job strace -D -qq -o /dev/null -e trace=clone,clone3 \
