@@ -62,6 +62,8 @@ hangs() {
         [[ -s $ROOM/strace ]]
 }
 
+# timing: the watchdog process stops searching after 2 s.
+# bats test_tags=timing
 @test "if the outer run dies while the inner watchdog process searches, the inner job still ends" {
     need_root_to_look
     local inner watchdog

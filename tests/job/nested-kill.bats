@@ -26,7 +26,7 @@ SH
         'echo "ready $PPID" >outer; "$REDISLOCK_BIN" inner -- sh job.sh; true'
     started outer inner
     outer=$(pid_of outer) inner=$(pid_of inner)
-    terminate_command "$outer"
+    end_command "$outer" kill -TERM "$outer"
     echo >go
     started cleanup
     freeze "$outer"

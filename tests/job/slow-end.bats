@@ -93,24 +93,46 @@ begin_exit() {
     assert_process "$(pid_of child)"
 }
 
-# Linux marks a process as exiting when its main thread exits.
-@test "if redislock is killed while it waits, the new child of a service without a main thread continues" {
+# service.py ends its main thread, so that Linux marks it as exiting. Another thread starts a worker in another session.
+write_service() {
     need python3
     cat >service.py <<'PY'
-import ctypes, subprocess, threading
+import ctypes, os, signal, subprocess, threading
 def work():
     open("fifo").read()
     subprocess.run(["setsid", "./worker", "child"])
+signal.alarm(30)  # the teardown cannot find such a process
 threading.Thread(target=work).start()
-open("service", "w").write("ready\n")
+print("ready", os.getpid(), file=open("service", "w"), flush=True)
 ctypes.CDLL(None).pthread_exit(None)
 PY
-    spawn job lock k -c 'setsid -f python3 service.py; ./worker step; true'
-    started service step
-    terminate_command "$job"
+}
+
+only_child_of_service_continues() {
+    started service
+    wait_until 5000 process_gone "$(pid_of service)" # its main thread
     echo >fifo
     started child
     kill_redislock "$job"
     assert_no_process "$(pid_of step)"
     assert_process "$(pid_of child)"
+}
+
+@test "if redislock is killed while it waits, the new child of a service without a main thread continues" {
+    write_service
+    spawn job lock k -c 'setsid -f python3 service.py; ./worker step; true'
+    started service step
+    end_command "$job" kill -TERM "$job"
+    only_child_of_service_continues
+}
+
+@test "the child also continues if the service has started after KILL of the command" {
+    write_service
+    mkfifo go
+    spawn job lock k -c 'echo "ready $$" >command
+        ./worker step | { read -r line <go; setsid -f python3 service.py; }'
+    started command step
+    end_command "$job" kill -KILL "$(pid_of command)"
+    echo >go
+    only_child_of_service_continues
 }

@@ -35,11 +35,12 @@ kill_redislock() {
     wait_until 10000 process_gone "$watchdog"
 }
 
-# terminate_command PID: sends TERM to redislock PID, and waits until a new watchdog process watches the rest of the job.
-terminate_command() {
+# end_command PID KILL...: runs KILL, which ends the command of redislock PID. Waits until a new watchdog process watches
+# the rest of the job.
+end_command() {
     local watchdog
     watchdog=$(watchdog_of "$1")
-    kill -TERM "$1"
+    "${@:2}"
     wait_until 10000 another_watchdog "$watchdog" "$1"
 }
 
