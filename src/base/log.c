@@ -42,7 +42,7 @@ void log_copy_errors(struct text *copy)
  * systemd sets JOURNAL_STREAM to the device and inode of stderr if stderr is connected to the
  * journal.
  */
-static bool stderr_is_journal(void)
+bool log_goes_to_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");
     struct stat status;
@@ -57,7 +57,7 @@ static bool stderr_is_journal(void)
 static void add_text_line(struct text *line, enum log_level level, const char *message)
 {
     static const char *const priority[] = {"<3>", "<4>", "<5>", "<6>"}; /* for the journal */
-    if (stderr_is_journal())
+    if (log_goes_to_journal())
         text_add(line, priority[level]);
     text_add(line, "redislock: ");
     if (settings.name != NULL) {

@@ -31,6 +31,9 @@ struct log_settings {
 /* Call this before a thread is created. */
 void log_setup(const struct log_settings *settings);
 
+/* Returns true if JOURNAL_STREAM names stderr. */
+bool log_goes_to_journal(void);
+
 enum log_level { LEVEL_ERROR, LEVEL_WARNING, LEVEL_NOTICE, LEVEL_INFO };
 
 void log_print(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));

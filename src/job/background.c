@@ -1,6 +1,6 @@
 /*
- * Starts the background process of --attach. It must not keep a pipe, a terminal or a file system
- * of the caller busy.
+ * Starts the background process of --attach. It closes what it has inherited, because somebody may
+ * wait until a pipe or terminal of the caller is closed, or unmount a file system.
  */
 #include "job/background.h"
 

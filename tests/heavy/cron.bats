@@ -265,6 +265,23 @@ done_before_late_host() {
     grep -q 'timed out' errors
 }
 
+# The filter forbids pidfd_getfd(2), as Ubuntu's Yama does.
+@test "cron mails an ordinary user why --attach has stopped the script" {
+    # The user may not be able to enter the source tree.
+    install "$REDISLOCK_BIN" "$REDISLOCK_TOOLS/sandbox" "$CLOCKSTEP" "$ROOM/bin"
+    printf '%s\n' '#!/bin/sh' 'id -un' 'redislock --attach --max-runtime 300ms -k 2s job || exit' 'sleep 20' >job
+    printf '%s\n' '#!/bin/sh' "exec cat >>$PWD/mail" | install -D /dev/stdin "$ROOM/sbin/sendmail"
+    chown -R daemon . "$ROOM/bin"
+    chmod o+x "$BATS_RUN_TMPDIR" "$ROOM"
+    crontab_of '0 2 * * * exec sandbox system-service ./job'
+    it_is '2027-01-05 01:59:30'
+    CRON_USER=daemon CLOCKSTEP=$ROOM/bin/clockstep.so host web-1
+    it_is '2027-01-05 02:00:01'
+    wait_for_line mail '^daemon$'
+    wait_for_line mail '^redislock: job: the script has reached --max-runtime; stopping'
+    wait_until 5000 key_absent lock:job
+}
+
 # --- Mails about a job that always fails ---------------------------------------------------------------
 
 # failing_job: creates the job of redislock-recipes(7), which prints a message and fails. Each mail of cron adds the name

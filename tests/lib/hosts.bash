@@ -35,15 +35,16 @@ _clocks_set() {
     perl -e 'while (@ARGV) { open my $clock, "+<", shift or die $!; syswrite $clock, pack "q", shift }' "${clocks[@]}"
 }
 
-# host NAME [SECONDS]: starts a host with the crontab $ROOM/crontab. Its clock is SECONDS ahead. If the directory
-# $ROOM/sbin exists, its programs are added to /usr/sbin of the host.
+# host NAME [SECONDS]: starts a host with $ROOM/crontab as the crontab of $CRON_USER (root). Its clock is SECONDS ahead.
+# If the directory $ROOM/sbin exists, its programs are added to /usr/sbin of the host.
 host() {
-    local folder=$ROOM/$1
+    local folder=$ROOM/$1 user=${CRON_USER:-root}
     mkdir -p "$folder"/{etc,spool/crontabs,run}
     rm -f "$folder/run/crond.reboot"
     printf '%s\n' "LD_PRELOAD=$CLOCKSTEP" CLOCKSTEP_FILE=/run/clock "TZ=$TZ" "HOME=$HOME_DIR" REDISLOCK_CONFIG=/dev/null |
-        cat - "$ROOM/crontab" >"$folder/spool/crontabs/root"
-    chmod 600 "$folder/spool/crontabs/root"
+        cat - "$ROOM/crontab" >"$folder/spool/crontabs/$user"
+    chown "$user" "$folder/spool/crontabs/$user"
+    chmod 600 "$folder/spool/crontabs/$user"
     touch "$folder"/{crontab,run/clock}
     AHEAD[$1]=${2:-0}
     _clocks_set
