@@ -1,7 +1,7 @@
 /*
  * Opens the script's standard error only for a message, because somebody may wait until it is
- * closed, or unmount its disk. That does not apply to the journal and the file of cron, which a user
- * cannot open again.
+ * closed, or unmount its disk. The journal and the file of cron stay open, because nobody waits for
+ * them, and a user cannot open them again.
  */
 #include "command/attach_output.h"
 
