@@ -94,7 +94,7 @@ _redis_wait() {
         if [[ -S $REDIS_FOLDER/sock ]]; then
             answer=$("$REDISLOCK_TOOLS/query" "$REDIS_FOLDER/sock" ping 2>&1) || true
             case $answer in
-            PONG* | *NOAUTH* | *NOPERM* | *MASTERDOWN*) return 0 ;;
+            PONG* | *NOAUTH* | *NOPERM* | *MASTERDOWN* | *'max number of clients'*) return 0 ;;
             esac
         fi
         pause 0.005
