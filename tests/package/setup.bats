@@ -82,7 +82,7 @@ assert_system_clean() {
     [[ ${SUITES-} != all ]] || tests=''
     allow_sudo NOPASSWD
     run -2 as_user 'cd "my source" && { make || make install PREFIX=~/.local; }'
-    assert_line_output 'run: make deps'
+    assert_line_output 'run: tools/deps build'
     [[ ! -L $SYSTEM/usr/bin/cc ]]
     run -0 as_user "mv 'my source' source && cd source && nice make check $tests"
     assert_line_output '^deps: installing with sudo.* bats'
