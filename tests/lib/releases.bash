@@ -32,11 +32,13 @@ release_program() { # VERSION
     printf '%s\n' "$ROOT/build/previous/$1/redislock"
 }
 
-# releases_matching all|VERSION|VERSION+|!VERSION: prints these versions, the oldest first. Fails if there are none.
+# releases_matching all|VERSION|VERSION+|!VERSION: prints these versions, the oldest first. If $TEST_RELEASES has a list of
+# versions, it leaves out the others. Fails if there are none.
 releases_matching() {
-    awk -v wanted="$1" '$1 "+" == wanted { wanted = "all" }
+    awk -v wanted="$1" -v only="${TEST_RELEASES-}" '$1 "+" == wanted { wanted = "all" }
+        only != "" && !index(" " only " ", " " $1 " ") { next }
         wanted == "all" || wanted == $1 || (wanted ~ /^!/ && wanted != "!" $1) { print $1 }' \
-        "$ROOT/tests/releases" | grep . || fail "tests/releases does not contain $1"
+        "$ROOT/tests/releases" | grep . || fail "no release matches $1"
 }
 
 # both_ways RELEASES COMMAND...: runs COMMAND twice for each of these releases, with empty servers. $OLD is the program of
