@@ -5,7 +5,26 @@
  */
 #include "base/thread.h"
 
+#include <signal.h>
+
 #define STACK_BYTES ((size_t)256 * 1024)
+
+/*
+ * A thread inherits the signal mask. If it hangs, as in a name lookup, it could otherwise take a
+ * signal that the main thread has blocked since then, and so end the process.
+ */
+static int create_without_signals(pthread_t *thread, const pthread_attr_t *attributes,
+                                  void *(*run)(void *), void *argument)
+{
+    sigset_t blocked;
+    sigset_t before;
+    sigfillset(&blocked);
+    sigdelset(&blocked, SIGSEGV); /* so that a sanitizer can report a crash */
+    pthread_sigmask(SIG_BLOCK, &blocked, &before);
+    int error = pthread_create(thread, attributes, run, argument);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return error;
+}
 
 int thread_start(pthread_t *thread, void *(*run)(void *), void *argument)
 {
@@ -15,7 +34,7 @@ int thread_start(pthread_t *thread, void *(*run)(void *), void *argument)
         return error;
     error = pthread_attr_setstacksize(&attributes, STACK_BYTES);
     if (error == 0)
-        error = pthread_create(thread, &attributes, run, argument);
+        error = create_without_signals(thread, &attributes, run, argument);
     pthread_attr_destroy(&attributes);
     return error;
 }
