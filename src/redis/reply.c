@@ -89,7 +89,8 @@ static void *make_string(const redisReadTask *task, char *bytes, size_t length)
                            : task->type == REDIS_REPLY_STATUS ? REPLY_STATUS
                                                               : REPLY_STRING;
     struct reply *node = node_for(task, kind);
-    char *copy = allocate(task->privdata, length + 1, 1);
+    /* on 32-bit systems, hiredis can pass SIZE_MAX without having received the bytes */
+    char *copy = length < REPLY_BYTES_MAX ? allocate(task->privdata, length + 1, 1) : NULL;
     if (node == NULL || copy == NULL)
         return NULL;
     memcpy(copy, bytes, length);

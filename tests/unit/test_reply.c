@@ -107,6 +107,9 @@ static void test_refused(void)
                   "RESP3 and too many levels are refused: %zu", i + 1);
     CHECK_INT(read_first("*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n*1\r\n:1\r\n"), REPLY_READER_DONE,
               "seven nested arrays are accepted");
+    /* a 64-bit program waits for the rest; in a 32-bit program, the length overflows in hiredis */
+    CHECK(read_first("$4294967295\r\nabc\r\n") != REPLY_READER_DONE,
+          "a string of 4 GiB is not complete after three bytes");
     CHECK_INT(read_first("$-1\r\n"), REPLY_READER_DONE, "a missing string is accepted");
     CHECK_INT(read_first("*-1\r\n"), REPLY_READER_DONE, "a missing array is accepted");
 }
