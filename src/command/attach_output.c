@@ -8,8 +8,10 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "job/process.h"
@@ -48,10 +50,29 @@ static int open_through_proc(pid_t script, int pidfd)
     return fd;
 }
 
+/*
+ * dash redirects its own standard error while it runs `STEP >/dev/null 2>&1`. And a file that was
+ * opened again has its own offset, so later output of the script would overwrite the message.
+ */
+static bool is_kept_better(int present_fd, int kept_fd)
+{
+    struct stat present;
+    struct stat kept;
+    if (fstat(kept_fd, &kept) != 0)
+        return false;
+    if (fstat(present_fd, &present) != 0)
+        return true;
+    bool is_dev_null = S_ISCHR(present.st_mode) && present.st_rdev == makedev(1, 3);
+    return is_dev_null || (present.st_dev == kept.st_dev && present.st_ino == kept.st_ino);
+}
+
 int attach_output_open(pid_t script, int pidfd, int kept)
 {
     int fd = process_copy_descriptor(pidfd, STDERR_FILENO); /* Yama or a filter may forbid this */
     if (fd < 0)
         fd = open_through_proc(script, pidfd);
-    return fd >= 0 ? fd : duplicate(kept);
+    if (!is_kept_better(fd, kept))
+        return fd;
+    descriptor_close(fd);
+    return duplicate(kept);
 }

@@ -11,8 +11,9 @@
 int attach_output_keep(void);
 
 /*
- * Returns a new descriptor of the script's present standard error. If that fails, returns a copy of
- * `kept` (from attach_output_keep), or -1.
+ * Returns a new descriptor of the script's present standard error, or -1. Returns a copy of `kept`
+ * (from attach_output_keep) instead if the present one cannot be opened, is /dev/null, or is the
+ * same file.
  */
 int attach_output_open(pid_t script, int pidfd, int kept);
 

@@ -57,6 +57,31 @@ lose_lock() {
     assert_equal "$(grep -c "^$REASON" <&"$reader")" 1
 }
 
+@test "the reason arrives while dash redirects its own standard error for a quiet step" {
+    need dash
+    local reader rule
+    script_of script <<<'"$REDISLOCK_BIN" --attach -k 2s k || exit; stay >/dev/null 2>&1'
+    for rule in harmless system-service; do # with and without pidfd_getfd(2)
+        : >mail
+        exec {reader}<mail
+        spawn job sh -c 'exec 2>mail && rm mail && exec "$@"' sh "$REDISLOCK_TOOLS/sandbox" "$rule" dash script
+        wait_until 10000 inside "$job"
+        lose_lock
+        assert_equal "$rule $(grep -c "^$REASON" <&"$reader")" "$rule 1"
+    done
+}
+
+@test "later output does not overwrite the reason in a deleted file that --attach can open again" {
+    local reader
+    script_of script <<<'trap "printf \"%200s\n\" cleanup >&2; exit 143" TERM; "$REDISLOCK_BIN" --attach k || exit; stay'
+    : >mail
+    exec {reader}<mail
+    spawn job sh -c 'exec 2>mail && rm mail && exec "$@"' sh "${SCRIPT[@]}"
+    wait_until 10000 inside "$job"
+    lose_lock
+    assert_equal "$(grep -cE "^$REASON|^ +cleanup$" <&"$reader")" 2
+}
+
 @test "--attach prints its reason to the journal, with a priority" {
     start_with journal
     lose_lock
