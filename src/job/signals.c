@@ -102,12 +102,20 @@ int signals_next_fatal(const struct signals *signals)
     return 0;
 }
 
+/* On 64-bit systems, sigisemptyset(3) overlooks the real-time signals before glibc 2.40. */
+bool signals_has_fatal(const struct signals *signals, const sigset_t *set)
+{
+    for (int signal = 1; signal <= SIGRTMAX; signal++)
+        if (sigismember(set, signal) == 1 && sigismember(&signals->fatal, signal) == 1)
+            return true;
+    return false;
+}
+
 bool signals_fatal_is_pending(const struct signals *signals)
 {
     sigset_t pending;
     sigpending(&pending);
-    sigandset(&pending, &pending, &signals->fatal);
-    return sigisemptyset(&pending) == 0;
+    return signals_has_fatal(signals, &pending);
 }
 
 void signals_restore(const struct signals *signals)

@@ -46,6 +46,9 @@ int signals_next_fatal(const struct signals *signals);
 /* Returns true if there is such a signal. Does not read it. */
 bool signals_fatal_is_pending(const struct signals *signals);
 
+/* Returns true if `set` contains a `fatal` signal. */
+bool signals_has_fatal(const struct signals *signals, const sigset_t *set);
+
 /* Restores the signal mask and the ignored signals of the caller. Async-signal-safe. */
 void signals_restore(const struct signals *signals);
 

@@ -195,7 +195,7 @@ STEPS
 
 @test "a run that was asked to stop is not a success, even if its exit status is 0" {
     local signal
-    for signal in TERM INT HUP; do
+    for signal in TERM INT HUP ALRM "$(kill -l RTMIN+3)" "$(kill -l RTMAX)"; do
         spawn first lock --once 1s "$signal" -- "$WITNESS" --out "$ROOM/$signal" --signals inf --exit-on "$signal"
         wait_for_line "$ROOM/$signal" '^ready'
         kill -"$signal" "$first"

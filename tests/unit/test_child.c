@@ -59,6 +59,11 @@ static void test_fatal_signals(void)
     CHECK_INT(sigismember(&signals.fatal, SIGRTMAX), 1, "so does a real-time signal");
     CHECK_INT(sigismember(&signals.fatal, SIGUSR1), 0, "USR1 does not, because it is forwarded");
     CHECK_INT(sigismember(&signals.fatal, SIGHUP), 0, "an ignored signal does not");
+    CHECK(!signals_fatal_is_pending(&signals), "no signal is pending at first");
+    raise(SIGUSR1);
+    CHECK(!signals_fatal_is_pending(&signals), "a pending USR1 does not count");
+    raise(SIGRTMIN + 3);
+    CHECK(signals_fatal_is_pending(&signals), "a pending real-time signal counts");
 }
 
 int main(void)
