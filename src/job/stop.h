@@ -24,6 +24,16 @@
  */
 typedef int stop_signal_job(void *context, int signal);
 
+/*
+ * How a run changes the `state` (supervisor.c):
+ *
+ *                    JOB_RUNNING           JOB_STOPPING          JOB_KILLING
+ *   lock lost        TERM, stopping        KILL in 1 s           -
+ *   stop timer       TERM, stopping        -                     -
+ *   --max-runtime    TERM, stopping        -                     -
+ *   further signal   TERM, stopping        forward               forward
+ *   kill time        KILL, killing         KILL, killing         -
+ */
 struct stop {
     enum { JOB_RUNNING, JOB_STOPPING, JOB_KILLING } state; /* never returns to an earlier one */
 

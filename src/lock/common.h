@@ -97,7 +97,10 @@ struct lock_success {
     int64_t host_interval_ms; /* from the previous request of this host to ours */
 };
 
-/* One of the runs that have started for the same scheduled time of --once. */
+/*
+ * One of the runs that have started for the same scheduled time of --once. Without --once, the
+ * fields have no meaning, although `number` can be 1.
+ */
 struct lock_attempt {
     int64_t number;             /* from 1 */
     int64_t first_requested_ms; /* when the first one was requested (clock_boot_ms) */

@@ -1,8 +1,11 @@
 /*
  * Input that does not mean what it looks like: a warning or an error names the cause.
  */
+#include <stdlib.h>
+
 #include "check.h"
 #include "config_fixture.h"
+#include "job/child.h"
 
 #define SERVER    "REDISLOCK_URL=cache\n"
 #define NO_SERVER "no server is configured"
@@ -73,16 +76,24 @@ static void test_servers(void)
     is_silent(WORDS("--once=6h", RUN), WORDS("REDISLOCK_ULR=h"), SERVER);
     is_silent(WORDS("--once=6h", RUN), WORDS("REDIS_URL=redis://h"), "");
     is_silent(WORDS("--once=6h", "-u127.0.0.1", RUN), NO_WORDS, "");
-    is_silent(WORDS(RUN),
-              WORDS("REDISLOCK_NAME=a", "REDISLOCK_LOCK_KEY=a", "REDISLOCK_FENCE=1",
-                    "REDISLOCK_SLOT=1", "REDISLOCK_TOKEN=a"),
-              "");
+    is_silent(WORDS(RUN), WORDS("REDISLOCK_TOKEN=a"), "");
 
     warns(WORDS(RUN), NO_WORDS, "REDISLOCK_URL=old\n\n" SERVER,
           "conf:3: REDISLOCK_URL replaces the different URL in line 1");
     CHECK_STRING(loaded.config.servers[0].host, "cache", "the last line applies");
     is_silent(WORDS("-uh", RUN), NO_WORDS, "REDISLOCK_URL=old\n" SERVER);
     is_silent(WORDS(RUN), NO_WORDS, "REDISLOCK_URL=redis://:pw@h\nREDISLOCK_URL='redis://:pw@h'");
+}
+
+/* job/child.c and cli/warnings.c each have a list of these variables. */
+static void test_variables_of_job(void)
+{
+    char *const none[] = {NULL};
+    struct child_environment job = child_environment_make(none, "job", "lock:job", 1, 1);
+    CHECK(job.entries != NULL && job.entries[0] != NULL, "a job gets variables");
+    for (char **variable = job.entries; variable != NULL && *variable != NULL; variable++)
+        is_silent(WORDS(RUN), WORDS(*variable), "");
+    free(job.entries);
 }
 
 static void test_ignored_options(void)
@@ -122,6 +133,7 @@ int main(void)
     test_names();
     test_forgotten_name();
     test_servers();
+    test_variables_of_job();
     test_ignored_options();
     test_causes();
     fixture_end();
