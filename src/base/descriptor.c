@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -45,6 +46,18 @@ void descriptor_fill_standard(void)
     while (fd >= 0 && fd <= STDERR_FILENO);
     if (fd >= 0)
         close(fd);
+}
+
+bool descriptor_is_file(int fd)
+{
+    /* The kernel answers this request by itself. It fails for pipes, sockets and devices. */
+    int64_t size;
+    return ioctl(fd, FIOQSIZE, &size) == 0;
+}
+
+bool descriptor_is_terminal(int fd)
+{
+    return !descriptor_is_file(fd) && isatty(fd) == 1;
 }
 
 /* Opens the same pipe or terminal again, with flags of its own. */

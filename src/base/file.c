@@ -236,7 +236,7 @@ static ssize_t fail_read(const char **why, const char *text, int error)
 
 static ssize_t read_until_end(int fd, char *buffer, size_t size, const char **why)
 {
-    bool on_terminal = isatty(STDERR_FILENO) == 1;
+    bool on_terminal = descriptor_is_terminal(STDERR_FILENO);
     struct deadline deadline = {clock_boot_ms() + (on_terminal ? WAIT_TERMINAL_MS : WAIT_MS), -1};
     size_t length = 0;
     while (length < size) {

@@ -17,16 +17,21 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/file_queue.h"
 
 _Static_assert(LOG_LINE_MAX <= PIPE_BUF, "a pipe accepts a line in one piece");
 
 #define EVENT_END "}\n"
 
+struct output {
+    bool uses_queue;    /* it is a regular file, and a job runs */
+    atomic_int missing; /* dropped lines that have not been reported yet */
+};
+
 static struct log_settings settings;
 static struct text *error_copy;
-/* dropped lines that have not been reported yet */
-static atomic_int missing_messages;
-static atomic_int missing_events;
+static struct output messages;
+static struct output events;
 
 void log_setup(const struct log_settings *wanted)
 {
@@ -48,7 +53,7 @@ bool log_goes_to_journal(void)
     struct stat status;
     char expected_storage[64];
     struct text expected = TEXT_OVER(expected_storage);
-    if (stream == NULL || fstat(STDERR_FILENO, &status) != 0)
+    if (stream == NULL || descriptor_is_file(STDERR_FILENO) || fstat(STDERR_FILENO, &status) != 0)
         return false;
     text_addf(&expected, "%ju:%ju", (uintmax_t)status.st_dev, (uintmax_t)status.st_ino);
     return strcmp(stream, expected.at) == 0;
@@ -82,8 +87,18 @@ static void add_json_line(struct text *line, enum log_level level, const char *m
     text_add_json(line, message);
 }
 
+/* If the line is dropped, `weight` more lines are missing: itself, and those that it reports. */
+static void write_line(struct output *output, int fd, const struct text *line, int weight,
+                       int wait_ms)
+{
+    if (output->uses_queue)
+        file_queue_add(fd, line, &output->missing, weight);
+    else if (!descriptor_write_line(fd, line->at, line->length, wait_ms))
+        atomic_fetch_add(&output->missing, weight);
+}
+
 /* A warning about the settings must not end a run because stderr is a closed pipe or a full file. */
-static bool write_without_signal(const struct text *line)
+static void write_without_signal(const struct text *line, int weight)
 {
     sigset_t caused;
     sigset_t before;
@@ -91,14 +106,12 @@ static bool write_without_signal(const struct text *line)
     sigaddset(&caused, SIGPIPE);
     sigaddset(&caused, SIGXFSZ);
     pthread_sigmask(SIG_BLOCK, &caused, &before);
-    bool written = descriptor_write_line(STDERR_FILENO, line->at, line->length, 0);
+    write_line(&messages, STDERR_FILENO, line, weight, 0);
     (void)sigtimedwait(&caused, NULL, &(struct timespec){0, 0});
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return written;
 }
 
-/* Returns false if stderr did not accept the line. */
-static bool write_message(enum log_level level, const char *message)
+static void write_message(enum log_level level, const char *message, int weight)
 {
     bool is_json = settings.format == LOG_FORMAT_JSON;
     const char *end = is_json ? "\"}\n" : "\n";
@@ -111,20 +124,37 @@ static bool write_message(enum log_level level, const char *message)
         add_text_line(&line, level, message);
     line.capacity = sizeof(storage);
     text_add(&line, end);
-    return write_without_signal(&line);
+    write_without_signal(&line, weight);
 }
 
 static void report_missing(void)
 {
     char storage[96];
     struct text report = TEXT_OVER(storage);
-    int count = atomic_exchange(&missing_messages, 0);
+    int count = atomic_exchange(&messages.missing, 0);
     if (count == 0)
         return;
     text_addf(&report, "%d message%s missing here, because stderr was not read in time", count,
               count == 1 ? " is" : "s are");
-    if (!write_message(LEVEL_WARNING, report.at))
-        atomic_fetch_add(&missing_messages, count);
+    write_message(LEVEL_WARNING, report.at, count);
+}
+
+void log_queue_open(void)
+{
+    messages.uses_queue = descriptor_is_file(STDERR_FILENO);
+    events.uses_queue = settings.event_fd >= 0 && descriptor_is_file(settings.event_fd);
+}
+
+void log_queue_start(void)
+{
+    file_queue_start();
+}
+
+void log_queue_close(void)
+{
+    file_queue_finish();
+    messages.uses_queue = events.uses_queue = false;
+    report_missing();
 }
 
 void log_print(enum log_level level, const char *format, ...)
@@ -141,8 +171,7 @@ void log_print(enum log_level level, const char *format, ...)
     if (level == LEVEL_ERROR && error_copy != NULL)
         text_add(error_copy, message.at);
     report_missing();
-    if (!write_message(level, message.at))
-        atomic_fetch_add(&missing_messages, 1);
+    write_message(level, message.at, 1);
     errno = saved;
 }
 
@@ -168,7 +197,7 @@ void log_status(const char *message)
         size_t used;
         text_add_bytes(&line, shown.at, text_fit(shown.at, width - 1, &used));
     }
-    (void)write_without_signal(&line);
+    write_without_signal(&line, 0);
     errno = saved;
 }
 
@@ -228,12 +257,10 @@ void event_send(struct event *event)
 {
     if (settings.event_fd < 0)
         return;
-    int count = atomic_exchange(&missing_events, 0);
+    int count = atomic_exchange(&events.missing, 0);
     if (count > 0)
         event_int(event, "missing", count);
     event->line.capacity += strlen(EVENT_END);
     text_add(&event->line, EVENT_END);
-    if (!descriptor_write_line(settings.event_fd, event->line.at, event->line.length,
-                               event->wait_ms))
-        atomic_fetch_add(&missing_events, count + 1);
+    write_line(&events, settings.event_fd, &event->line, count + 1, event->wait_ms);
 }

@@ -5,8 +5,9 @@
  * several processes stay whole. Control characters are escaped. Never pass a secret. All functions
  * can be called from several threads, and they do not change errno.
  *
- * Neither messages nor events block: if a line is not accepted at once, it is dropped, and the next
- * one contains the number of missing lines.
+ * Messages and events do not wait for a reader: if a line is not accepted at once, it is dropped,
+ * and the next one contains the number of missing lines. They wait for a regular file, except
+ * between log_queue_open and log_queue_close.
  */
 #ifndef REDISLOCK_BASE_LOG_H
 #define REDISLOCK_BASE_LOG_H
@@ -30,6 +31,18 @@ struct log_settings {
 
 /* Call this before a thread is created. */
 void log_setup(const struct log_settings *settings);
+
+/*
+ * While a job runs, lines for regular files pass through file_queue.h, so that a file that hangs
+ * cannot keep redislock from renewing the lock or stopping the job:
+ *
+ *     log_queue_open();     before the renewal thread starts; lines are only collected
+ *     log_queue_start();    after that, because a limit may leave room for only one thread
+ *     log_queue_close();    after the release; waits for the file without a limit
+ */
+void log_queue_open(void);
+void log_queue_start(void);
+void log_queue_close(void);
 
 /* Returns true if JOURNAL_STREAM names stderr. */
 bool log_goes_to_journal(void);

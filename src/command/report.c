@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "cli/value.h"
 
@@ -199,7 +200,7 @@ int report_held(const struct config *config, const struct lock_blocker *blocker,
 
 static bool is_on_terminal(const struct config *config)
 {
-    return !config->quiet && isatty(STDERR_FILENO) == 1;
+    return !config->quiet && descriptor_is_terminal(STDERR_FILENO);
 }
 
 int report_exhausted(const struct config *config, int64_t attempts)

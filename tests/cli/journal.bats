@@ -5,10 +5,10 @@
 load ../lib/common
 load ../lib/one_server
 
-# in_journal COMMAND...: runs COMMAND with stderr in $ROOM/err and with JOURNAL_STREAM set for this file.
+# in_journal COMMAND...: runs COMMAND with stderr in a pipe to $ROOM/err, and with JOURNAL_STREAM set for this pipe.
 in_journal() {
-    : >"$ROOM/err"
-    JOURNAL_STREAM=$(stat -c %d:%i "$ROOM/err") "$@" 2>"$ROOM/err"
+    { JOURNAL_STREAM=$(stat -L -c %d:%i /dev/stderr) "$@"; } 2>&1 >/dev/null | cat >"$ROOM/err"
+    return "${PIPESTATUS[0]}"
 }
 
 @test "if JOURNAL_STREAM matches stderr, each message starts with its priority" {

@@ -100,6 +100,21 @@ hangs() {
     assert_no_keys_left
 }
 
+@test "a run that prints nothing starts only the renewal thread" {
+    not_sanitized 'a sanitizer has threads of its own'
+    strace -f -qq -o "$ROOM/calls" -e trace=clone,clone3 "$REDISLOCK_BIN" -u "unix://$SOCK" k -- sleep 1.5 2>"$ROOM/err"
+    assert_equal "$(grep -c CLONE_THREAD "$ROOM/calls")" 1
+}
+
+@test "if only one thread can be started, it renews the lock, and the events still arrive" {
+    not_sanitized 'a sanitizer has threads of its own'
+    run --separate-stderr strace -f -qq -o /dev/null -e trace=clone3 -e inject=clone3:error=EAGAIN:when=2+ \
+        "$REDISLOCK_BIN" -u "unix://$SOCK" --status-fd 5 k -- sleep 2 5>"$ROOM/events"
+    assert_status 0
+    assert_no_stderr
+    assert_equal "$(jq -r .event "$ROOM/events" | xargs)" 'acquired started extended exited released ended'
+}
+
 # Linux before 5.9 has no close_range(2), and the limit can be a billion.
 @test "without close_range, the watchdog process only closes descriptors that can be open" {
     without_leak_search

@@ -1,0 +1,90 @@
+#!/usr/bin/env bats
+# `redislock … JOB >>LOG 2>&1`, and the mount with LOG hangs. A suspended bindfs behaves like an NFS mount without its
+# server. cli/hanging-log.bats has more cases without a mount.
+
+load ../lib/common
+load ../lib/one_server
+load ../lib/listeners
+
+setup() {
+    one_server_setup
+    need_namespaces 'for a mount'
+    need bindfs nsenter
+    [[ -c /dev/fuse ]] || skip 'optional: this system has no FUSE'
+    cd "$ROOM" || return
+    mkdir real mount
+    : >real/log
+    spawn filesystem unshare --mount bindfs -f real mount
+    wait_until 10000 test -e "/proc/$filesystem/root$ROOM/mount/log"
+    hide_test_variables
+}
+
+teardown() {
+    [[ -z ${filesystem-} ]] || kill -KILL "$filesystem" # this ends all requests that hang
+    common_teardown
+}
+
+# logged BEFORE [OPTION]...: starts a job ($job, $CHILD) with the log. The shell runs BEFORE when it has opened the log.
+logged() {
+    spawn job nsenter --mount --target "$filesystem" sh -c 'exec >>"$ROOM/mount/log" 2>&1; '"$1"'; exec "$@"' - \
+        "$REDISLOCK_BIN" -u "unix://$SOCK" "${@:2}" k -- "$WITNESS" --out "$LOG" --signals inf --exit-on TERM
+    wait_for_line "$LOG" '^ready'
+    CHILD=$(sed -n 's/^ready //p' "$LOG")
+}
+
+# start_and_hang [OPTION]...: the mount hangs after the first renewal of the job.
+start_and_hang() {
+    logged : "$@"
+    await_first_renewal k
+    freeze "$filesystem"
+}
+
+# recover_and_expect STATUS REGEX: the mount works again. Asserts the status of redislock, and a line in the log.
+recover_and_expect() {
+    thaw "$filesystem"
+    reap job
+    assert_status "$1"
+    grep -qE -- "$2" real/log || fail "the log has: $(<real/log)"
+}
+
+@test "after --max-runtime, the next run takes over while the mount hangs" {
+    start_and_hang --max-runtime 4s
+    lock -w 20 k -- true
+    assert_no_process "$CHILD"
+    recover_and_expect 124 'has reached --max-runtime'
+}
+
+@test "--unlock stops the job while the mount hangs" {
+    JOURNAL_STREAM=1:2 start_and_hang
+    lock --unlock --force k
+    wait_until 10000 process_gone "$CHILD"
+    recover_and_expect 79 'lost the lock'
+}
+
+@test "after a crash of the job, the next run takes over while the mount hangs" {
+    start_and_hang --status-fd 2
+    kill -KILL "$CHILD"
+    lock -w 20 k -- true
+    recover_and_expect 137 'killed by signal 9'
+}
+
+@test "with -v, the job keeps its lock while the mount hangs" {
+    start_and_hang -v -t 3
+    _now
+    wait_until 10000 is_past $((NOW_MS + 6000))
+    assert_key lock:k
+    assert_process "$CHILD"
+    kill -TERM "$job"
+    wait_until 10000 key_absent lock:k
+    recover_and_expect 0 'released the lock'
+}
+
+@test "a quiet run starts its job although the mount already hangs" {
+    logged "kill -STOP $filesystem"
+    kill -TERM "$job"
+    wait_until 10000 key_absent lock:k
+    thaw "$filesystem"
+    reap job
+    assert_status 0
+    assert_equal "$(<real/log)" ''
+}
