@@ -15,8 +15,8 @@ static void *read_mask(void *mask)
 
 int main(void)
 {
-    const int signals[] = {SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM, SIGTSTP,
-                           SIGCONT, SIGUSR1, SIGWINCH, SIGRTMAX};
+    const int signals[] = {SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM,     SIGTSTP,
+                           SIGCONT, SIGUSR1, SIGWINCH, SIGRTMIN + 3};
     sigset_t of_main;
     sigset_t of_thread;
     pthread_t thread;
