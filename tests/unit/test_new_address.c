@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/types.h>
 
 #include "check.h"
 #include "redis/connection.h"
