@@ -1,0 +1,90 @@
+#!/usr/bin/env bats
+# The advice in docs/once.md. Instead of waiting, the tests make the times in the record older.
+#
+# no-asan: it tests the page; other suites test the options that it uses.
+# bats file_tags=no-asan
+
+load ../lib/common
+load ../lib/one_server
+load ../lib/locks
+load ../lib/record
+load ../lib/page
+
+setup() {
+    one_server_setup
+    home_make
+    at_home
+    export PAGE=docs/once.md
+}
+
+# started_at DUR MINUTE...: starts a run with --once DUR at each of these minutes. Prints those at which the job has run.
+started_at() {
+    local minute before=$2
+    rcli flushall >/dev/null
+    for minute in "${@:2}"; do
+        hours_pass "$(awk "BEGIN { print $((minute - before)) / 60 }")" >/dev/null
+        redislock -q --once "$1" job -- echo "$minute"
+        before=$minute
+    done | xargs
+}
+
+# values_for SCHEDULE: sets $once and $wait to the values in this row of the table.
+values_for() {
+    read -r once wait < <(sed -nE "s/^\| $1 \| \`([^\`]+)\` \| \`([^\`]+)\` \|\$/\1 \2/p" "$(page_file)") ||
+        fail "the table has no row '$1'"
+}
+
+@test "with the crontab line, a second host does not repeat the job" {
+    example crontab | cut -d' ' -f6- >line
+    here line
+    printf '#!/bin/sh\necho ran\n' >report.sh
+    chmod +x report.sh
+    assert_equal "$(sh line && sh line)" ran
+}
+
+@test "the table gives each schedule a quarter of its shortest period, and a shorter wait than the period" {
+    local minutes schedule
+    while read -r minutes schedule; do
+        values_for "$schedule"
+        assert_equal "$(seconds_of "$once")" $((minutes * 60 / 4))
+        assert_between "$(seconds_of "$wait")" 1 $((minutes * 60 - 1))
+        assert_equal "$(started_at "$once" 0 0 "$minutes" "$minutes")" "0 $minutes"
+    done <<END
+1 every minute
+5 every five minutes
+60 hourly
+$((24 * 60)) daily
+$((7 * 24 * 60)) weekly
+$((28 * 24 * 60)) monthly
+END
+}
+
+seconds_of() {
+    echo $(($(sed 's/s//; s/m/*60/; s/h/*3600/; s/d/*86400/' <<<"$1")))
+}
+
+@test "staggered hosts repeat the job with a quarter, but not with their values in the table" {
+    assert_equal "$(started_at 15m 0 20 60 80)" '0 20 60 80'
+    values_for 'hourly, .* 20 minutes apart'
+    assert_equal "$(started_at "$once" 0 20 60 80)" '0 60'
+    values_for 'hourly, .* unknown times'
+    assert_equal "$(started_at "$once" 0 50 60 110)" '0 60'
+}
+
+@test "after a success of the later host, the earlier one skips its run with nine tenths, but not with a half" {
+    assert_equal "$(started_at 54m 20 60)" 20
+    assert_equal "$(started_at 30m 20 60)" '20 60'
+}
+
+@test "a manual run at noon cancels the run at 2:00 with 20h, but not with 6h" {
+    assert_equal "$(started_at 20h 0 $((14 * 60)))" 0
+    assert_equal "$(started_at 6h 0 $((14 * 60)))" "0 $((14 * 60))"
+}
+
+@test "after HUP, the success counts with nohup before redislock, but not with nohup behind it" {
+    local job='kill -HUP $PPID; sleep 0.2'
+    run -0 --separate-stderr nohup redislock --once 1h before -- sh -c "$job"
+    assert_no_stderr
+    run -0 --separate-stderr redislock --once 1h behind -- nohup sh -c "$job"
+    assert_one_line 'status 0 does not count for --once'
+}
