@@ -142,7 +142,7 @@ content() {
     for file in bin/redislock share/man/{man1/redislock.1,man5/redislock.conf.5,man7/redislock-{protocol,recipes}.7,man8/redislock-admin.8}.gz \
         share/bash-completion/completions/redislock \
         share/zsh/vendor-completions/_redislock share/fish/vendor_completions.d/redislock.fish \
-        share/doc/redislock/{copyright,README.md,CHANGELOG.md,changelog.gz} \
+        share/doc/redislock/{copyright,README.md,CHANGELOG.md,docs/upgrading.md,changelog.gz} \
         share/doc/redislock/examples/{crontab,redislock.conf}; do
         # dh_compress does not compress short files.
         [ -f "$CLEAN/usr/$file" ] || [ -f "$CLEAN/usr/$file.gz" ] || fail "/usr/$file is missing"

@@ -41,6 +41,12 @@ redislock_$version+deb13_arm64.deb
 release-notes.md"
 }
 
+@test "the release notes list the changes, without links that would be dead there" {
+    run -0 cat "$FILE_ROOM/first/release-notes.md"
+    assert_line_output '^- '
+    refute_line_in "$output" '^## |\]\('
+}
+
 @test "the commands of CONTRIBUTING.md accept the release, and reject changed files" {
     cp -r "$FILE_ROOM/first" "$ROOM/download"
     cd "$ROOM/download"
