@@ -119,7 +119,7 @@ assert_application_has_its_port() {
     assert_equal "$(on server 'systemctl is-enabled redis-server && redis-cli dbsize' | xargs)" 'enabled 0'
 }
 
-@test "after apt remove, step 1 stops, and its last three commands bring back only the dedicated server" {
+@test "after apt remove, step 1 stops, and its lines without the check bring back only the dedicated server" {
     on server 'systemctl stop redis-server@redislock && apt remove redis-server redis-tools && systemctl start valkey-server'
     # the removal on Debian 11 also does this
     on server 'DPKG_MAINTSCRIPT_PACKAGE=redis-server deb-systemd-helper mask redis-server.service && systemctl daemon-reload'
