@@ -98,6 +98,7 @@ outlives_lease() {
 
 @test "a file that hangs for the event 'started' does not keep redislock from stopping the job" {
     # The file is its own switch, so it hangs after its first line.
+    # shellcheck disable=SC2094 # only its size is read
     spawn job "$REDISLOCK_TOOLS/stall" 5 events "$REDISLOCK_BIN" -u "unix://$SOCK" --status-fd 5 --max-runtime 1s k -- \
         sleep inf 5>>events
     wait_for_line events acquired
