@@ -5,6 +5,8 @@
 load ../lib/common
 load ../lib/one_server
 load ../lib/listeners
+load ../lib/locks
+load ../lib/scripts
 
 setup() {
     one_server_setup
@@ -14,9 +16,12 @@ setup() {
     cd "$ROOM" || return
     mkdir real mount
     : >real/log
-    spawn filesystem unshare --mount bindfs -f real mount
-    wait_until 10000 test -e "/proc/$filesystem/root$ROOM/mount/log"
     hide_test_variables
+}
+
+mount_start() { # [OPTION]...
+    spawn filesystem unshare --mount bindfs -f "$@" real mount
+    wait_until 10000 test -e "/proc/$filesystem/root$ROOM/mount/log"
 }
 
 teardown() {
@@ -26,7 +31,8 @@ teardown() {
 
 # logged BEFORE [OPTION]...: starts a job ($job, $CHILD) with the log. The shell runs BEFORE when it has opened the log.
 logged() {
-    spawn job nsenter --mount --target "$filesystem" sh -c 'exec >>"$ROOM/mount/log" 2>&1; '"$1"'; exec "$@"' - \
+    mount_start
+    spawn job nsenter --mount --target "$filesystem" sh -c 'exec >>"$ROOM/mount/log" 2>&1; '"$1"'; exec "$@"' "$filesystem" \
         "$REDISLOCK_BIN" -u "unix://$SOCK" "${@:2}" k -- "$WITNESS" --out "$LOG" --signals inf --exit-on TERM
     wait_for_line "$LOG" '^ready'
     CHILD=$(sed -n 's/^ready //p' "$LOG")
@@ -80,11 +86,39 @@ recover_and_expect() {
 }
 
 @test "a quiet run starts its job although the mount already hangs" {
-    logged "kill -STOP $filesystem"
+    logged 'kill -STOP "$0"'
     kill -TERM "$job"
     wait_until 10000 key_absent lock:k
     thaw "$filesystem"
     reap job
     assert_status 0
     assert_equal "$(<real/log)" ''
+}
+
+# attached LINE: starts a script ($job) under a seccomp filter, as in a container. On its mount, close(2) hangs too, as on
+# NFS with unwritten data.
+attached() {
+    mount_start --multithreaded --enable-lock-forwarding
+    scripts_setup
+    script_of script <<<"cd '$ROOM'; $1; stay"
+    spawn job nsenter --mount --target "$filesystem" "$REDISLOCK_TOOLS/sandbox" harmless sh "$ROOM/script"
+    wait_until 10000 inside "$job"
+    await_first_renewal k
+}
+
+@test "--attach stops its script under a seccomp filter while the mount of --status-fd hangs" {
+    attached "'$REDISLOCK_BIN' --attach --status-fd 5 k 5>>mount/log || exit"
+    freeze "$filesystem"
+    lock --unlock --force k
+    reap job
+    assert_status 143
+    assert_one_line 'lost the lock'
+}
+
+@test "--attach does not renew the lock after its script if the script's log begins to hang during the stop" {
+    attached "exec 2>>mount/log; '$REDISLOCK_BIN' --attach -t 8s -k 2s --max-runtime 3s k || exit
+        (trap '' TERM; exec sleep 60) 2>/dev/null & :"
+    reap job
+    freeze "$filesystem"
+    wait_until 20000 key_absent lock:k
 }
