@@ -1,6 +1,6 @@
 /*
- * The thread exists only while there are lines, because it counts against the job's limit of
- * processes.
+ * stderr has a queue of its own, so that it still works if only the other file hangs. The thread of
+ * a queue exists only while there are lines, because it counts against the job's limit of processes.
  */
 #include "base/file_queue.h"
 
@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/descriptor.h"
 #include "base/thread.h"
@@ -25,69 +26,78 @@ struct line {
     char text[PIPE_BUF];
 };
 
+struct queue {
+    size_t count; /* becomes 0 only when all lines are written */
+    bool is_writing;
+    struct timespec overdue_at; /* from then on, nobody waits for the present thread */
+    pthread_t thread;
+    bool needs_join;
+    struct line lines[LINES_MAX];
+};
+
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for all of these variables */
 static pthread_cond_t emptied;
-static struct line lines[LINES_MAX];
-static size_t line_count; /* becomes 0 only when all lines are written */
 static bool is_started;
-static bool is_writing;
-static struct timespec overdue_at; /* from then on, nobody waits for the present thread */
-static pthread_t thread;
-static bool needs_join;
+static struct queue for_stderr;
+static struct queue for_other;
 
-static void *write_lines(void *unused)
+static void *write_lines(void *argument)
 {
+    struct queue *queue = argument;
     pthread_mutex_lock(&mutex);
-    for (const struct line *line = lines; line < lines + line_count; line++) {
+    for (size_t i = 0; i < queue->count; i++) {
+        const struct line *line = &queue->lines[i];
         pthread_mutex_unlock(&mutex);
         if (!descriptor_write_line(line->fd, line->text, line->length, 0))
             atomic_fetch_add(line->missing, line->weight);
         pthread_mutex_lock(&mutex);
     }
-    line_count = 0;
-    is_writing = false;
+    queue->count = 0;
+    queue->is_writing = false;
     pthread_cond_broadcast(&emptied);
     pthread_mutex_unlock(&mutex);
-    return unused;
+    return NULL;
 }
 
-static void join_thread(void)
+static void join_thread(struct queue *queue)
 {
-    if (needs_join)
-        pthread_join(thread, NULL);
-    needs_join = false;
+    if (queue->needs_join)
+        pthread_join(queue->thread, NULL);
+    queue->needs_join = false;
 }
 
 /* This and the next function need the mutex. */
-static void start_writing(void)
+static void start_writing(struct queue *queue)
 {
-    is_writing = true;
-    clock_gettime(CLOCK_MONOTONIC, &overdue_at);
-    overdue_at.tv_sec += (overdue_at.tv_nsec + WAIT_NS) / SECOND_NS;
-    overdue_at.tv_nsec = (overdue_at.tv_nsec + WAIT_NS) % SECOND_NS;
-    join_thread();
-    needs_join = thread_start(&thread, write_lines, NULL) == 0;
-    if (needs_join)
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    queue->overdue_at.tv_sec = now.tv_sec + (now.tv_nsec + WAIT_NS) / SECOND_NS;
+    queue->overdue_at.tv_nsec = (now.tv_nsec + WAIT_NS) % SECOND_NS;
+    queue->is_writing = true;
+    join_thread(queue);
+    queue->needs_join = thread_start(&queue->thread, write_lines, queue) == 0;
+    if (queue->needs_join)
         return;
     pthread_mutex_unlock(&mutex);
-    write_lines(NULL);
+    write_lines(queue);
     pthread_mutex_lock(&mutex);
 }
 
-static void write_and_wait(void)
+static void write_and_wait(struct queue *queue)
 {
-    if (line_count > 0 && !is_writing)
-        start_writing();
-    const struct timespec until = overdue_at;
-    while (is_writing && pthread_cond_timedwait(&emptied, &mutex, &until) == 0)
+    if (queue->count > 0 && !queue->is_writing)
+        start_writing(queue);
+    const struct timespec until = queue->overdue_at;
+    while (queue->is_writing && pthread_cond_timedwait(&emptied, &mutex, &until) == 0)
         continue;
 }
 
 void file_queue_add(int fd, const struct text *line, atomic_int *missing, int weight)
 {
+    struct queue *queue = fd == STDERR_FILENO ? &for_stderr : &for_other;
     pthread_mutex_lock(&mutex);
-    if (line_count < LINES_MAX) {
-        struct line *copy = &lines[line_count++];
+    if (queue->count < LINES_MAX) {
+        struct line *copy = &queue->lines[queue->count++];
         *copy =
             (struct line){.fd = fd, .missing = missing, .weight = weight, .length = line->length};
         memcpy(copy->text, line->at, line->length);
@@ -95,7 +105,7 @@ void file_queue_add(int fd, const struct text *line, atomic_int *missing, int we
         atomic_fetch_add(missing, weight);
     }
     if (is_started)
-        write_and_wait();
+        write_and_wait(queue);
     pthread_mutex_unlock(&mutex);
 }
 
@@ -108,11 +118,13 @@ void file_queue_start(void)
     pthread_condattr_destroy(&attributes);
     pthread_mutex_lock(&mutex);
     is_started = true;
-    write_and_wait();
+    write_and_wait(&for_other); /* the first line is the event "started" */
+    write_and_wait(&for_stderr);
     pthread_mutex_unlock(&mutex);
 }
 
 void file_queue_finish(void)
 {
-    join_thread();
+    join_thread(&for_other);
+    join_thread(&for_stderr);
 }

@@ -96,7 +96,7 @@ outlives_lease() {
     assert_output ran
 }
 
-@test "a file that hangs for the event 'started' does not keep redislock from stopping the job" {
+@test "a file that hangs for the event 'started' delays neither the stop of the job nor a working stderr" {
     # The file is its own switch, so it hangs after its first line.
     # shellcheck disable=SC2094 # only its size is read
     spawn job "$REDISLOCK_TOOLS/stall" 5 events "$REDISLOCK_BIN" -u "unix://$SOCK" --status-fd 5 --max-runtime 1s k -- \
@@ -105,6 +105,7 @@ outlives_lease() {
     wait_until 10000 key_absent lock:k
     assert_equal "$(outline <events)" acquired
     assert_equal "$(state_field last_status k)" 124
+    assert_equal "$(outline <job.err)" '(the command)'
 }
 
 @test "lines that do not fit into the queue are dropped and counted" {
@@ -120,7 +121,7 @@ outlives_lease() {
     recover
     reap job
     assert_status 0
-    [[ ${stderr_lines[-1]} =~ ^redislock:\ k:\ ([0-9]+)\ messages\ are\ missing\ here ]] || fail "$stderr"
+    [[ $stderr =~ redislock:\ k:\ ([0-9]+)\ messages\ are\ missing\ here ]] || fail "$stderr"
     # all USR1, TERM and the release; a renewal may be among the missing lines
     assert_between $(($(grep -cE 'forwarding|released' job.err) + BASH_REMATCH[1])) 82 84
 }

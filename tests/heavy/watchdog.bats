@@ -106,10 +106,12 @@ hangs() {
     assert_equal "$(grep -c CLONE_THREAD "$ROOM/calls")" 1
 }
 
-@test "if only one thread can be started, it renews the lock, and the events still arrive" {
+@test "if the main thread can start only one thread, this one renews the lock, and the events still arrive" {
     not_sanitized 'a sanitizer has threads of its own'
-    run --separate-stderr strace -f -qq -o /dev/null -e trace=clone3 -e inject=clone3:error=EAGAIN:when=2+ \
+    run --separate-stderr strace -qq -o "$ROOM/calls" -e trace=clone3 -e inject=clone3:error=EAGAIN:when=2+ \
         "$REDISLOCK_BIN" -u "unix://$SOCK" --status-fd 5 k -- sleep 2 5>"$ROOM/events"
+    grep -q clone3 "$ROOM/calls" || skip 'optional: this C library does not start threads with clone3(2)'
+    grep -q INJECTED "$ROOM/calls"
     assert_status 0
     assert_no_stderr
     assert_equal "$(jq -r .event "$ROOM/events" | xargs)" 'acquired started extended exited released ended'
