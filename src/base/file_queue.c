@@ -37,7 +37,6 @@ struct queue {
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for all of these variables */
 static pthread_cond_t emptied;
-static bool is_started;
 static struct queue for_stderr;
 static struct queue for_other;
 
@@ -66,7 +65,7 @@ static void join_thread(struct queue *queue)
     queue->needs_join = false;
 }
 
-/* This and the next function need the mutex. */
+/* Call this with the mutex. */
 static void start_writing(struct queue *queue)
 {
     struct timespec now;
@@ -83,15 +82,6 @@ static void start_writing(struct queue *queue)
     pthread_mutex_lock(&mutex);
 }
 
-static void write_and_wait(struct queue *queue)
-{
-    if (queue->count > 0 && !queue->is_writing)
-        start_writing(queue);
-    const struct timespec until = queue->overdue_at;
-    while (queue->is_writing && pthread_cond_timedwait(&emptied, &mutex, &until) == 0)
-        continue;
-}
-
 void file_queue_add(int fd, const struct text *line, atomic_int *missing, int weight)
 {
     struct queue *queue = fd == STDERR_FILENO ? &for_stderr : &for_other;
@@ -104,26 +94,24 @@ void file_queue_add(int fd, const struct text *line, atomic_int *missing, int we
     } else {
         atomic_fetch_add(missing, weight);
     }
-    if (is_started)
-        write_and_wait(queue);
+    if (!queue->is_writing)
+        start_writing(queue);
+    const struct timespec until = queue->overdue_at;
+    while (queue->is_writing && pthread_cond_timedwait(&emptied, &mutex, &until) == 0)
+        continue;
     pthread_mutex_unlock(&mutex);
 }
 
-void file_queue_start(void)
+void file_queue_open(void)
 {
     pthread_condattr_t attributes;
     pthread_condattr_init(&attributes);
     pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC); /* the time of day can be set back */
     pthread_cond_init(&emptied, &attributes);
     pthread_condattr_destroy(&attributes);
-    pthread_mutex_lock(&mutex);
-    is_started = true;
-    write_and_wait(&for_other); /* the first line is the event "started" */
-    write_and_wait(&for_stderr);
-    pthread_mutex_unlock(&mutex);
 }
 
-void file_queue_finish(void)
+void file_queue_close(void)
 {
     join_thread(&for_other);
     join_thread(&for_stderr);

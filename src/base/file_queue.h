@@ -10,20 +10,20 @@
 
 #include "base/text.h"
 
+/* Call this before the first line is added. */
+void file_queue_open(void);
+
 /*
  * Adds a line of at most 4096 bytes. If the queue is full, or the write fails later, `weight` is
  * added to `*missing`.
  *
- * After file_queue_start, this waits until the line is written, so that it keeps its place among
- * the lines of other processes. But all calls together wait at most half a second for one hang.
- * Only if no thread can be started, the caller writes the line itself, however long that takes.
+ * Waits until the line is written, so that it keeps its place among the lines of other processes.
+ * But all calls for a file together wait at most half a second for one hang. Only if no thread can
+ * be started, the caller writes the line itself, however long that takes.
  */
 void file_queue_add(int fd, const struct text *line, atomic_int *missing, int weight);
 
-/* Writes the lines that have been added so far, and later ones, as described above. */
-void file_queue_start(void);
-
 /* Waits without a limit until all lines are written. No other thread may add lines any more. */
-void file_queue_finish(void);
+void file_queue_close(void);
 
 #endif

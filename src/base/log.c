@@ -141,18 +141,14 @@ static void report_missing(void)
 
 void log_queue_open(void)
 {
+    file_queue_open();
     messages.uses_queue = descriptor_is_file(STDERR_FILENO);
     events.uses_queue = settings.event_fd >= 0 && descriptor_is_file(settings.event_fd);
 }
 
-void log_queue_start(void)
-{
-    file_queue_start();
-}
-
 void log_queue_close(void)
 {
-    file_queue_finish();
+    file_queue_close();
     messages.uses_queue = events.uses_queue = false;
     report_missing();
 }

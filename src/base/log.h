@@ -33,15 +33,12 @@ struct log_settings {
 void log_setup(const struct log_settings *settings);
 
 /*
- * While a job runs, lines for regular files pass through file_queue.h, so that a file that hangs
- * cannot keep redislock from renewing the lock or stopping the job:
- *
- *     log_queue_open();     before the renewal thread starts; lines are only collected
- *     log_queue_start();    after that, because a limit may leave room for only one thread
- *     log_queue_close();    after the release; waits for the file without a limit
+ * Between these calls, lines for regular files pass through file_queue.h, so that a file that hangs
+ * cannot keep redislock from renewing the lock or stopping the job. Open the queue directly before
+ * the renewal thread starts, and close it after the release. That waits for the files without a
+ * limit.
  */
 void log_queue_open(void);
-void log_queue_start(void);
 void log_queue_close(void);
 
 /* Returns true if JOURNAL_STREAM names stderr. */

@@ -18,7 +18,7 @@ setup() {
     hide_test_variables
 }
 
-hang() { echo yes >hangs; }
+hang() { : >hangs; }
 recover() { rm hangs; }
 
 # start_logged [OPTION]...: starts a job ($job, $CHILD) whose messages and events go to job.err, which `hang` blocks.
@@ -96,16 +96,17 @@ outlives_lease() {
     assert_output ran
 }
 
-@test "a file that hangs for the event 'started' delays neither the stop of the job nor a working stderr" {
-    # The file is its own switch, so it hangs after its first line.
-    # shellcheck disable=SC2094 # only its size is read
-    spawn job "$REDISLOCK_TOOLS/stall" 5 events "$REDISLOCK_BIN" -u "unix://$SOCK" --status-fd 5 --max-runtime 1s k -- \
-        sleep inf 5>>events
-    wait_for_line events acquired
-    wait_until 10000 key_absent lock:k
-    assert_equal "$(outline <events)" acquired
-    assert_equal "$(state_field last_status k)" 124
-    assert_equal "$(outline <job.err)" '(the command)'
+@test "a file of --status-fd that hangs delays neither the stop of the job nor a working stderr" {
+    spawn job "$REDISLOCK_TOOLS/stall" 5 hangs "$REDISLOCK_BIN" -v -u "unix://$SOCK" --status-fd 5 k -- sleep inf 5>events
+    wait_for_line events started
+    hang
+    kill -TERM "$job"
+    wait_for_line job.err 'released the lock'
+    assert_no_key lock:k
+    assert_equal "$(outline <events)" 'acquired started'
+    recover
+    reap job
+    assert_equal "$(outline <events)" 'acquired started exited released ended'
 }
 
 @test "lines that do not fit into the queue are dropped and counted" {

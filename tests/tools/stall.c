@@ -1,5 +1,5 @@
 /*
- * stall FD SWITCH COMMAND [ARG]...: executes COMMAND. While the file SWITCH has any content, the
+ * stall FD SWITCH COMMAND [ARG]...: executes COMMAND. While the file SWITCH exists, the
  * descriptor FD of COMMAND and its descendants behaves like a file whose server does not answer:
  * writes hang, and so do fstat(2) and isatty(3).
  *
@@ -11,7 +11,6 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
@@ -67,7 +66,7 @@ static _Noreturn void answer_calls(int listener, const char *switch_file)
         struct seccomp_notif call = {0};
         if (syscall(__NR_ioctl, listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
             continue;
-        for (struct stat file; stat(switch_file, &file) == 0 && file.st_size > 0;)
+        while (access(switch_file, F_OK) == 0)
             poll(NULL, 0, 10);
         struct seccomp_notif_resp reply = {.id = call.id,
                                            .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
