@@ -45,7 +45,7 @@ void log_copy_errors(struct text *copy)
 
 /*
  * systemd sets JOURNAL_STREAM to the device and inode of stderr if stderr is connected to the
- * journal.
+ * journal. That is never a regular file, for which fstat(2) could hang.
  */
 bool log_goes_to_journal(void)
 {
@@ -53,7 +53,7 @@ bool log_goes_to_journal(void)
     struct stat status;
     char expected_storage[64];
     struct text expected = TEXT_OVER(expected_storage);
-    if (stream == NULL || descriptor_is_file(STDERR_FILENO) || fstat(STDERR_FILENO, &status) != 0)
+    if (stream == NULL || messages.uses_queue || fstat(STDERR_FILENO, &status) != 0)
         return false;
     text_addf(&expected, "%ju:%ju", (uintmax_t)status.st_dev, (uintmax_t)status.st_ino);
     return strcmp(stream, expected.at) == 0;
