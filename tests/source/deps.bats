@@ -110,5 +110,6 @@ assert_command() {
 @test "make and make install do not install packages" {
     run -0 env -u MAKEFLAGS make --dry-run -C "$ROOT" BUILD="$ROOM/build" all install
     assert_line_output 'src/main\.c'
-    refute_line_in "$output" 'tools/deps|sudo|apt-get'
+    # a message advises this command
+    refute_line_in "${output//'; run: tools/deps build'/}" 'tools/deps|sudo|apt-get'
 }
