@@ -27,9 +27,8 @@ struct line {
 };
 
 struct queue {
-    size_t count; /* becomes 0 only when all lines are written */
-    bool is_writing;
-    struct timespec overdue_at; /* from then on, nobody waits for the present thread */
+    size_t count; /* becomes 0 only when all lines are written; until then, a thread is writing */
+    struct timespec overdue_at; /* callers wait for the present thread until then */
     pthread_t thread;
     bool needs_join;
     struct line lines[LINES_MAX];
@@ -52,7 +51,6 @@ static void *write_lines(void *argument)
         pthread_mutex_lock(&mutex);
     }
     queue->count = 0;
-    queue->is_writing = false;
     pthread_cond_broadcast(&emptied);
     pthread_mutex_unlock(&mutex);
     return NULL;
@@ -72,7 +70,6 @@ static void start_writing(struct queue *queue)
     clock_gettime(CLOCK_MONOTONIC, &now);
     queue->overdue_at.tv_sec = now.tv_sec + (now.tv_nsec + WAIT_NS) / SECOND_NS;
     queue->overdue_at.tv_nsec = (now.tv_nsec + WAIT_NS) % SECOND_NS;
-    queue->is_writing = true;
     join_thread(queue);
     queue->needs_join = thread_start(&queue->thread, write_lines, queue) == 0;
     if (queue->needs_join)
@@ -94,10 +91,10 @@ void file_queue_add(int fd, const struct text *line, atomic_int *missing, int we
     } else {
         atomic_fetch_add(missing, weight);
     }
-    if (!queue->is_writing)
+    if (queue->count == 1) /* it was empty */
         start_writing(queue);
     const struct timespec until = queue->overdue_at;
-    while (queue->is_writing && pthread_cond_timedwait(&emptied, &mutex, &until) == 0)
+    while (queue->count > 0 && pthread_cond_timedwait(&emptied, &mutex, &until) == 0)
         continue;
     pthread_mutex_unlock(&mutex);
 }

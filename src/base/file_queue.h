@@ -17,7 +17,7 @@ void file_queue_open(void);
  * Adds a line of at most 4096 bytes. If the queue is full, or the write fails later, `weight` is
  * added to `*missing`.
  *
- * Waits until the line is written, so that it keeps its place among the lines of other processes.
+ * Waits until the line is written, so that it keeps its order with the lines of other processes.
  * But all calls for a file together wait at most half a second for one hang. Only if no thread can
  * be started, the caller writes the line itself, however long that takes.
  */

@@ -35,8 +35,8 @@ void log_setup(const struct log_settings *settings);
 /*
  * Between these calls, lines for regular files pass through file_queue.h, so that a file that hangs
  * cannot keep redislock from renewing the lock or stopping the job. Open the queue directly before
- * the renewal thread starts, and close it after the release. That waits for the files without a
- * limit.
+ * the renewal thread starts, and close it after the release. Closing waits for the files without
+ * a limit.
  */
 void log_queue_open(void);
 void log_queue_close(void);
