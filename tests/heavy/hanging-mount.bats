@@ -29,7 +29,8 @@ teardown() {
     common_teardown
 }
 
-# logged BEFORE [OPTION]...: starts a job ($job, $CHILD) with the log. The shell runs BEFORE when it has opened the log.
+# logged BEFORE [OPTION]...: starts a job ($job, $CHILD) with the log. The shell runs BEFORE when it has opened the log;
+# $0 is the PID of the file system there.
 logged() {
     mount_start
     spawn job nsenter --mount --target "$filesystem" sh -c 'exec >>"$ROOM/mount/log" 2>&1; '"$1"'; exec "$@"' "$filesystem" \
