@@ -12,7 +12,7 @@ import os
 import signal
 import time
 
-from world import now_ns, start
+from world import FAVOURED, now_ns, start
 
 # How each group uses its locks: suffix, number of slots, length of the job in ms, and the workers as (number, options).
 # The options can start with a key of SCRIPTS, or with "shell". With --once, all workers start at the same time, as with
@@ -173,6 +173,10 @@ class Contenders:
             argv = ["/bin/sh", "-c", SCRIPTS[worker.how], *argv]
         else:
             argv += ["-c", SHELL] if worker.how == "shell" else ["--", self.job, *work]
+        if worker.how == "attach-shell":
+            # Before the release, a stop reads /proc several times, which here has the processes of all hosts. Among
+            # hundreds of contenders, that can take seconds, and the log would show no stall that explains the delay.
+            argv = ["/usr/bin/nice", f"--adjustment={FAVOURED}", *argv]
         events = os.memfd_create("events")
         spawned = now_ns()  # before the process starts, so that its events are later
         with self.world.network.nodes[worker.host].inside():

@@ -21,6 +21,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 _NEWNET, _NEWUTS = 0x40000000, 0x04000000
 PORT, SENTINEL_PORT = 6379, 26379
 USER, PASSWORD = "locker", "not-a-secret"  # of the contenders; the servers and the driver use the default user
+FAVOURED = -15  # the nice value of processes that hundreds of contenders must not starve
 
 
 class Log:
@@ -75,10 +76,10 @@ def start(argv, environment, stdout, keep=()):
 
 
 def favour(pid):
-    """Raises the priority of a process, but not that of its children. Hundreds of contenders must not starve it."""
+    """Raises the priority of a process, but not that of its children."""
     with contextlib.suppress(PermissionError):
         os.sched_setscheduler(pid, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
-        os.setpriority(os.PRIO_PROCESS, pid, -15)
+        os.setpriority(os.PRIO_PROCESS, pid, FAVOURED)
 
 
 class Node:
