@@ -174,8 +174,8 @@ class Contenders:
         else:
             argv += ["-c", SHELL] if worker.how == "shell" else ["--", self.job, *work]
         if worker.how == "attach-shell":
-            # Before the release, a stop reads /proc several times, which here has the processes of all hosts. Among
-            # hundreds of contenders, that can take seconds, and the log would show no stall that explains the delay.
+            # A stop searches /proc several times before the release. With the normal priority, that can take seconds
+            # here, and no stall in the log would explain the delay. favour() would not reach the background process.
             argv = ["/usr/bin/nice", f"--adjustment={FAVOURED}", *argv]
         events = os.memfd_create("events")
         spawned = now_ns()  # before the process starts, so that its events are later

@@ -30,7 +30,7 @@ teardown() {
 }
 
 # logged BEFORE [OPTION]...: starts a job ($job, $CHILD) with the log. The shell runs BEFORE when it has opened the log;
-# $0 is the PID of the file system there.
+# in BEFORE, $0 is the PID of bindfs.
 logged() {
     mount_start
     spawn job nsenter --mount --target "$filesystem" sh -c 'exec >>"$ROOM/mount/log" 2>&1; '"$1"'; exec "$@"' "$filesystem" \
