@@ -54,6 +54,19 @@ setup() {
     assert_equal "$(state_field runs job) $(state_field losses job)" '1 '
 }
 
+@test "a success is reported after DUR if -w is longer, and the waiter does not repeat the job" {
+    redis_start
+    runs holder "${LINE[@]}" --once 3 job
+    waits waiter --once 1h job # a busy machine may start it more than 3 s later
+    succeeds_without main
+    reconnect main
+    reap holder
+    assert_one_line 'cannot report that the job has succeeded: .*; trying again until 20'
+    reap waiter
+    assert_status 0
+    assert_started holder
+}
+
 @test "several servers store a late success, even if one of them stays away" {
     servers_start 3
     URL=$URLS runs holder "${LINE[@]}" job
@@ -94,12 +107,12 @@ setup() {
 
 # timing: five jobs must end between the start of the outage and the end of their leases.
 # bats test_tags=timing
-@test "the report ends with -w, with DUR, or after a signal; --connect-timeout and --on-error run limit it to the lease" {
+@test "the report ends with -w, with DUR for -w inf, or after a signal; --connect-timeout and --on-error run limit it to the lease" {
     local name
     redis_start
     runs holder "${LINE[@]}" job
     runs by_wait "${LINE[@]}" -w 6 a
-    runs by_once "${LINE[@]}" --once 6 b
+    runs by_once "${LINE[@]}" --once 6 -w inf b
     runs by_timeout "${LINE[@]}" --connect-timeout 1h c
     runs by_error "${LINE[@]}" --on-error run d
     cut_off main

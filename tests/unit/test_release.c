@@ -65,8 +65,8 @@ static void test_duration(void)
         {&success, WORDS("--once=10m", RUN), lease_ms, "a success is reported during the lease"},
         {&success, WORDS("--once=10m", "-w5m", RUN), 5 * MINUTE_MS, "or while other hosts wait"},
         {&success, WORDS("--once=10m", "-w1s", RUN), lease_ms, "a short wait does not shorten it"},
-        {&success, WORDS("--once=10m", "-w1h", RUN), 10 * MINUTE_MS, "--once limits a long wait"},
-        {&success, WORDS("--once=10m", "-winf", RUN), 10 * MINUTE_MS, "and an endless one"},
+        {&success, WORDS("--once=10m", "-w1h", RUN), 60 * MINUTE_MS, "even beyond --once"},
+        {&success, WORDS("--once=10m", "-winf", RUN), 10 * MINUTE_MS, "--once limits -w inf"},
         {&success, WORDS("--once=10m", "-w5m", "--connect-timeout=5s", RUN), lease_ms,
          "with --connect-timeout, the other hosts do not wait for the server"},
         {&success, WORDS("--once=10m", "-w5m", "--on-error=run", RUN), lease_ms,
@@ -80,11 +80,11 @@ static void test_duration(void)
                   cases[i].total_ms, "%s", cases[i].fact);
 }
 
-static int64_t report_ms_after(int64_t job_ms)
+static int64_t report_ms_after(int64_t job_ms, const char *const *arguments)
 {
     struct session session;
     attempts = (struct attempts){.outage = REFUSING};
-    session_fixture_hold(&session, WORDS("--once=1h", "-w10m", RUN))->release = release;
+    session_fixture_hold(&session, arguments)->release = release;
     simulated_ms += job_ms;
     const int64_t ended_ms = simulated_ms;
     session.lock->confirmed_ms = ended_ms;
@@ -95,8 +95,13 @@ static int64_t report_ms_after(int64_t job_ms)
 
 static void test_long_jobs(void)
 {
-    CHECK_INT(report_ms_after(30 * MINUTE_MS), 10 * MINUTE_MS, "-w counts from the job's end");
-    CHECK_INT(report_ms_after(55 * MINUTE_MS), 5 * MINUTE_MS, "--once counts from the request");
+    const char *const *line = WORDS("--once=1h", "-w10m", RUN);
+    CHECK_INT(report_ms_after(30 * MINUTE_MS, line), 10 * MINUTE_MS,
+              "-w counts from the job's end");
+    CHECK_INT(report_ms_after(55 * MINUTE_MS, line), 5 * MINUTE_MS,
+              "--once counts from the request");
+    CHECK_INT(report_ms_after(420 * MINUTE_MS, WORDS("--once=6h", "-w15h", RUN)), 480 * MINUTE_MS,
+              "a -w that is longer than --once counts from the request");
 }
 
 static void test_unknown_errors(void)
