@@ -82,6 +82,28 @@ lose_lock() {
     assert_equal "$(grep -cE "^$REASON|^ +cleanup$" <&"$reader")" 2
 }
 
+@test "the reason follows the output of a step that has opened the deleted file again" {
+    need dash
+    local reader rule
+    script_of script <<<'"$REDISLOCK_BIN" --attach -k 2s k || exit; { echo step; stay; } >>/dev/stderr 2>&1'
+    for rule in harmless system-service; do # with and without pidfd_getfd(2)
+        : >mail
+        exec {reader}<mail
+        spawn job sh -c 'exec 2>mail && rm mail && exec "$@"' sh "$REDISLOCK_TOOLS/sandbox" "$rule" dash script
+        wait_until 10000 inside "$job"
+        lose_lock
+        assert_equal "$rule $(sed "s/^$REASON/reason/" <&"$reader" | xargs)" "$rule step reason"
+    done
+}
+
+@test "the reason follows what another program has appended to the script's log" {
+    spawn job sh -c 'exec sh script 2>log'
+    wait_until 10000 inside "$job"
+    echo step >>log
+    lose_lock
+    assert_equal "$(sed "s/^$REASON/reason/" log | xargs)" 'step reason'
+}
+
 @test "--attach prints its reason to the journal, with a priority" {
     start_with journal
     lose_lock
