@@ -134,7 +134,8 @@ static void report_missing(void)
     int count = atomic_exchange(&messages.missing, 0);
     if (count == 0)
         return;
-    text_addf(&report, "%d message%s missing here, because stderr was not read in time", count,
+    text_addf(&report,
+              "%d message%s missing here, because writing to stderr failed or took too long", count,
               count == 1 ? " is" : "s are");
     write_message(LEVEL_WARNING, report.at, count);
 }

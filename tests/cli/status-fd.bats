@@ -298,8 +298,14 @@ read_until() {
         exec {FULL}>&-
         mv "$ROOM/events" "$ROOM/read$option"
     done
-    grep -qE '^redislock: job: [0-9]+ messages are missing here, because stderr was not read in time$' "$ROOM/read-v"
+    grep -qE '^redislock: job: [0-9]+ messages are missing here, because writing to stderr failed or took too long$' "$ROOM/read-v"
     grep -qE '^\{"event":"extended",.*,"missing":[1-9][0-9]*\}$' "$ROOM/read--status-fd=2"
+}
+
+@test "messages that a full file has lost are reported when it has room again" {
+    head -c 1024 /dev/zero >"$ROOM/log"
+    bash -c 'ulimit -f 1; exec "$REDISLOCK_BIN" -v job -- truncate -s 0 "$0" 2>>"$0"' "$ROOM/log"
+    grep -qE '^redislock: job: [0-9]+ messages? (is|are) missing here, because writing to stderr failed or took too long$' "$ROOM/log"
 }
 
 @test "the last event waits for a slow reader" {
