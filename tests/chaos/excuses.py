@@ -195,7 +195,8 @@ class Excuses:
     def _may_be_taken(self, job, loss, time):
         """Returns True if another run can have got a fencing token between a loss and `time`."""
         for other in self.history.rivals(job, loss.begin - self.ttl, time):
-            if (other.acquired() or 0) >= loss.begin and self.effects.may_have_acquired(other, time - SLACK):
+            acquired = other.acquired() or 0
+            if acquired >= loss.begin and (acquired <= time or self.effects.may_have_acquired(other, time - SLACK)):
                 return True
             # its request has not led to a job: a single vote, a reply that was lost, or a waiter that was killed
             if loss.target in QUORUM or self._was_delayed(other, loss.end, time):

@@ -406,6 +406,17 @@ def renewals():
     story.job(1, 1000, 1750, "loose-a")
     story.events(1, 1800, 79, lost_lost=1700, stopping_lost=1700)
     yield "a lock that is not restored although nobody else wants it", story, ["no reason"], []
+    for when, begin, violations, excused in (
+        ("80 ms before", 1620, [], ["overlap, clock forward"]),
+        ("only after", 1810, ["no reason"], []),
+    ):
+        story = Story()
+        story.job(3, 600, 900, "loose-a")  # a holder from before the loss does not count
+        story.fault(1, 1500, 1500, "clock-forward", "loose", "loose")
+        story.job(1, 1000, 1750, "loose-a")
+        story.events(1, 1800, 79, lost_lost=1700, stopping_lost=1700)
+        story.job(2, begin, 2500, "loose-a", spawned=1600)
+        yield f"a rival acquires a missing lock {when} its holder stops", story, violations, excused
 
 
 def waiters():
