@@ -65,10 +65,29 @@ seconds_of() {
 
 @test "staggered hosts repeat the job with a quarter, but not with their values in the table" {
     assert_equal "$(started_at 15m 0 20 60 80)" '0 20 60 80'
-    values_for 'hourly, .* 20 minutes apart'
+    values_for 'hourly, .* all start within 20 minutes'
     assert_equal "$(started_at "$once" 0 20 60 80)" '0 60'
+    assert_equal "$(started_at "$once" 0 10 20 60 70 80)" '0 60'
     values_for 'hourly, .* unknown times'
     assert_equal "$(started_at "$once" 0 50 60 110)" '0 60'
+}
+
+@test "two or three evenly distributed hosts repeat the job with a half, but not with their value in the table" {
+    values_for 'hourly, .* all start within 20 minutes'
+    assert_equal "$(started_at "$once" {0..60..30})" '0 30 60'
+    assert_equal "$(started_at "$once" {0..120..20})" '0 40 80 120'
+    values_for 'hourly, .* further apart, .*'
+    assert_equal "$(started_at "$once" {0..120..30})" '0 60 120'
+    assert_equal "$(started_at "$once" {0..120..20})" '0 60 120'
+}
+
+@test "with nine tenths, ten evenly distributed hosts run the hourly job every 54 minutes" {
+    values_for 'hourly, .* further apart, .*'
+    assert_equal "$(started_at "$once" {0..108..6})" '0 54 108'
+}
+
+@test "a line that is repeated until 7:45 runs the job once, but a repeat at 8:00 runs it again" {
+    assert_equal "$(started_at 6h 120 135 465 480)" '120 480'
 }
 
 @test "after a success of the later host, the earlier one skips its run with nine tenths, but not with a half" {
