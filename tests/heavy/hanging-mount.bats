@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # `redislock … JOB >>LOG 2>&1`, and the mount with LOG hangs. A suspended bindfs behaves like an NFS mount without its
-# server. cli/hanging-log.bats has more cases without a mount.
+# server, but it does not cache writes: on NFS, unwritten lines of redislock would keep the job from ending.
+# cli/hanging-log.bats has more cases without a mount.
 
 load ../lib/common
 load ../lib/one_server
