@@ -65,15 +65,15 @@ seconds_of() {
 
 @test "staggered hosts repeat the job with a quarter, but not with their values in the table" {
     assert_equal "$(started_at 15m 0 20 60 80)" '0 20 60 80'
-    values_for 'hourly, .* all start within 20 minutes'
+    values_for 'hourly, .* all start within 29 minutes'
     assert_equal "$(started_at "$once" 0 20 60 80)" '0 60'
-    assert_equal "$(started_at "$once" 0 10 20 60 70 80)" '0 60'
+    assert_equal "$(started_at "$once" 0 15 29 60 75 89)" '0 60'
     values_for 'hourly, .* unknown times'
     assert_equal "$(started_at "$once" 0 50 60 110)" '0 60'
 }
 
 @test "two or three evenly distributed hosts repeat the job with a half, but not with their value in the table" {
-    values_for 'hourly, .* all start within 20 minutes'
+    values_for 'hourly, .* all start within 29 minutes'
     assert_equal "$(started_at "$once" {0..60..30})" '0 30 60'
     assert_equal "$(started_at "$once" {0..120..20})" '0 40 80 120'
     values_for 'hourly, .* further apart, .*'
