@@ -38,6 +38,14 @@ os.execv(sys.argv[2], sys.argv[2:])' "$1" "${SCRIPT[@]}"
     wait_until 10000 inside "$job"
 }
 
+# start_with_mail RULE: starts the script ($job) in dash, below this filter. $reader reads its deleted standard error.
+start_with_mail() {
+    : >mail
+    exec {reader}<mail
+    spawn job sh -c 'exec 2>mail && rm mail && exec "$@"' sh "$REDISLOCK_TOOLS/sandbox" "$1" dash script
+    wait_until 10000 inside "$job"
+}
+
 lose_lock() {
     await_first_renewal k
     lock --unlock --force k
@@ -62,10 +70,7 @@ lose_lock() {
     local reader rule
     script_of script <<<'"$REDISLOCK_BIN" --attach -k 2s k || exit; stay >/dev/null 2>&1'
     for rule in harmless system-service; do # with and without pidfd_getfd(2)
-        : >mail
-        exec {reader}<mail
-        spawn job sh -c 'exec 2>mail && rm mail && exec "$@"' sh "$REDISLOCK_TOOLS/sandbox" "$rule" dash script
-        wait_until 10000 inside "$job"
+        start_with_mail "$rule"
         lose_lock
         assert_equal "$rule $(grep -c "^$REASON" <&"$reader")" "$rule 1"
     done
@@ -87,10 +92,7 @@ lose_lock() {
     local reader rule
     script_of script <<<'"$REDISLOCK_BIN" --attach -k 2s k || exit; { echo step; stay; } >>/dev/stderr 2>&1'
     for rule in harmless system-service; do # with and without pidfd_getfd(2)
-        : >mail
-        exec {reader}<mail
-        spawn job sh -c 'exec 2>mail && rm mail && exec "$@"' sh "$REDISLOCK_TOOLS/sandbox" "$rule" dash script
-        wait_until 10000 inside "$job"
+        start_with_mail "$rule"
         lose_lock
         assert_equal "$rule $(sed "s/^$REASON/reason/" <&"$reader" | xargs)" "$rule step reason"
     done
