@@ -97,6 +97,21 @@ recover_and_expect() {
     assert_equal "$(<real/log)" ''
 }
 
+@test "--attach --status-fd 2 stops its script while the mount of its log hangs" {
+    mount_start
+    scripts_setup
+    script_of script <<<"cd '$ROOM'; exec 2>>mount/log; '$REDISLOCK_BIN' --attach --status-fd 2 k || exit; stay"
+    spawn job nsenter --mount --target "$filesystem" sh "$ROOM/script"
+    wait_until 10000 inside "$job"
+    await_first_renewal k
+    freeze "$filesystem"
+    lock --unlock --force k
+    reap job
+    assert_status 143
+    thaw "$filesystem"
+    wait_for_line real/log 'lost the lock'
+}
+
 # attached LINE: starts a script ($job) under a seccomp filter, as in a container. On its mount, close(2) hangs too, as on
 # NFS with unwritten data.
 attached() {
