@@ -3,7 +3,7 @@
 
 stdenv.mkDerivation {
   pname = "redislock";
-  version = "1.0.12";
+  version = "1.0.13";
   src = lib.cleanSource ../..;
 
   nativeBuildInputs = [ pkg-config ];
