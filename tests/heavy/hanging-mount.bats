@@ -98,6 +98,7 @@ recover_and_expect() {
 }
 
 @test "--attach --status-fd 2 stops its script while the mount of its log hangs" {
+    ! grep -q '^Seccomp:.2' /proc/self/status || skip 'optional: a container may forbid pidfd_getfd(2)'
     mount_start
     scripts_setup
     script_of script <<<"cd '$ROOM'; exec 2>>mount/log; '$REDISLOCK_BIN' --attach --status-fd 2 k || exit; stay"

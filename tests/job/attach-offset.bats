@@ -23,7 +23,7 @@ lose_lock() {
 }
 
 finish_script() {
-    : >continue
+    : >proceed
     reap job
     assert_status 0
 }
@@ -39,7 +39,7 @@ start_bash() {
     cat >script <<END
 $1
 "\$REDISLOCK_BIN" --attach --status-fd 5 ${*:2} k 5>events || exit
-until [ -e continue ]; do touch busy; sleep 0.05; done
+until [ -e proceed ]; do touch busy; sleep 0.05; done
 echo last step >>steps
 END
     : >steps
@@ -70,7 +70,7 @@ subprocess.run([os.environ["REDISLOCK_BIN"], "--attach", "--on-lost", "warn", "-
 rows = open("input")
 rows.readline()
 open("busy", "w").close()
-while not os.path.exists("continue"):
+while not os.path.exists("proceed"):
     time.sleep(0.05)
 print("descriptor", rows.fileno(), "rows", 1 + len(rows.readlines()))
 END
@@ -89,7 +89,7 @@ close STDERR;
 open my $input, '<', 'input' or die;
 my @rows = scalar <$input>;
 open my $busy, '>', 'busy' or die;
-select undef, undef, undef, 0.05 until -e 'continue';
+select undef, undef, undef, 0.05 until -e 'proceed';
 push @rows, <$input>;
 printf "descriptor %d rows %d\n", fileno $input, scalar @rows;
 END
