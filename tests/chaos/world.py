@@ -22,6 +22,7 @@ _NEWNET, _NEWUTS = 0x40000000, 0x04000000
 PORT, SENTINEL_PORT = 6379, 26379
 USER, PASSWORD = "locker", "not-a-secret"  # of the contenders; the servers and the driver use the default user
 FAVOURED = -15  # the nice value of processes that hundreds of contenders must not starve
+TOOLS = pathlib.Path(__file__).resolve().parents[1] / "tools"
 
 
 class Log:
@@ -320,6 +321,7 @@ class World:
     def _start_cluster(self, lines):
         """Starts a cluster in which c1 serves nearly all slots, so that a failover affects nearly all locks."""
         lines = [*lines, "cluster-enabled yes", "cluster-node-timeout 1500", "cluster-require-full-coverage no"]
+        lines += subprocess.check_output([TOOLS / "cluster-settings"], text=True).splitlines()
         nodes = [Server(self, name, lines) for name in self.GROUPS["cluster"]]
         self.servers.update({node.name: node for node in nodes})
         await_that(30, "the cluster", lambda: all(node.answers() for node in nodes))

@@ -1,10 +1,13 @@
 """A site is all that one URL stands for: one server, or a primary and its replica with Sentinel or in a cluster."""
 
 import signal
+import subprocess
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from server import CLUSTER_PORT, PORT, SETTINGS, Server
+
+TOOLS = Path(__file__).resolve().parents[1] / "tools"
 
 
 class Site:
@@ -92,7 +95,8 @@ class SentinelSite(Site):
 
 class ClusterSite(Site):
     settings = [*SETTINGS, "cluster-enabled yes", f"cluster-port {CLUSTER_PORT}", "cluster-announce-ip {address}",
-                "bind-source-addr {address}", "protected-mode no", "cluster-node-timeout 60000"]
+                "bind-source-addr {address}", "protected-mode no", "cluster-node-timeout 60000",
+                *subprocess.check_output([TOOLS / "cluster-settings"], text=True).splitlines()]
 
     def url(self, name: str, route: Callable[[Server], str]) -> str:
         return "redis+cluster://" + ",".join(f"{route(server)}:{PORT}" for server in self.servers)
