@@ -12,14 +12,14 @@ setup() {
     one_server_setup
     cd "$ROOM" || return
     local name
-    for name in docker docker-compose podman kubectl ssh dockerd my-ssh; do
+    for name in docker docker-compose podman kubectl ssh systemctl systemd-run dockerd my-ssh; do
         ln -s "$WITNESS" "$name"
     done
 }
 
 @test "at --max-runtime, one more warning names a client, also with -q" {
     local client
-    for client in docker docker-compose podman kubectl ssh; do
+    for client in docker docker-compose podman kubectl ssh systemctl systemd-run; do
         PATH=$ROOM:$PATH run -124 --separate-stderr lock -q --max-runtime 100ms job -- "$client" --signals inf --exit-on TERM
         assert_equal "${#stderr_lines[@]}" 2
         assert_line_stderr "^redislock: job: the job behind '$client' $WARNING"
