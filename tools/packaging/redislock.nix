@@ -3,7 +3,7 @@
 
 stdenv.mkDerivation {
   pname = "redislock";
-  version = "1.0.13";
+  version = "1.0.14";
   src = lib.cleanSource ../..;
 
   nativeBuildInputs = [ pkg-config ];
