@@ -5,6 +5,7 @@ load ../lib/common
 load ../lib/one_server
 load ../lib/locks
 load ../lib/gate
+load ../lib/listeners
 load ../lib/record
 
 # with_worker ENDING [OPTION]...: starts the run `one`. Its command starts a worker, and then runs ENDING. The worker
@@ -40,7 +41,7 @@ added_ms() {
 }
 
 assert_only_record_has_worker() {
-    assert_between "$(recorded_ms)" 990 $(($(boottime_ms) - STARTED_MS + 10)) # boottime_ms has steps of 10 ms
+    assert_between "$(recorded_ms)" 1000 $(($(boottime_ms) - STARTED_MS))
     assert_between "$(added_ms)" 500 "$(recorded_ms)"
 }
 
@@ -60,6 +61,19 @@ assert_only_record_has_worker() {
     ended=$(lock --list --metrics | awk '/^redislock_last_success_timestamp_seconds/ { printf "%.0f", $2 * 1000 }')
     assert_between "$ended" $((before + 990)) "$(wall_ms)"
     assert_json .once.success.duration_ms "$(recorded_ms)"
+}
+
+@test "with --once, a key that is deleted just before the end of the workers is a loss" {
+    with_worker 'exit 0' --once 1h --wait-descendants
+    await_first_renewal job
+    # A report that comes a tenth of the TTL after the recorded end counts as delayed, and may find its key missing.
+    wait_until 20000 is_past $((STARTED_MS + 7000))
+    rcli del "$(lock_key job)"
+    finish one
+    reap one
+    assert_status 0
+    assert_one_line 'its key was missing'
+    await one lost
 }
 
 @test "the record includes the rest of a job after a forwarded signal" {
