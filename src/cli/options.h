@@ -201,6 +201,7 @@ struct config {
     char **environment;
     char *const *operands; /* the words after the options, inside argv */
     int replaced_url_line; /* a line of the file whose URL differs from a later one; 0: none */
+    bool host_follows_tls; /* a server without a scheme directly follows a URL with TLS */
 
     /* storage for the pointers above */
     char *file_text;

@@ -245,6 +245,25 @@ static void test_redis_url(void)
     refuses(WORDS("-u", "redis://h?protocol=3", RUN), NO_WORDS, "", STATUS_USAGE, "has a ? or #");
 }
 
+static void test_tls_parameters(void)
+{
+    static const char *const on[] = {"ssl=1",   "ssl=yes", "ssl=on",      "ssl=required",
+                                     "tls=Yes", "tls=ON",  "tls=required"};
+    static const char *const off[] = {"ssl=false", "ssl=0", "ssl=no",    "tls=off",
+                                      "tls=none",  "ssl=",  "tls=other", "other=yes"};
+    char variable[128];
+    for (size_t i = 0; i < sizeof on / sizeof on[0]; i++) {
+        (void)snprintf(variable, sizeof variable, "REDIS_URL=redis://h?db=1&%s", on[i]);
+        refuses(WORDS(RUN), WORDS(variable), "", STATUS_CONFIG, "asks for TLS");
+        (void)snprintf(variable, sizeof variable, "REDIS_URL=rediss://h?%s", on[i]);
+        CHECK(takes(WORDS(RUN), WORDS(variable), "")->servers->tls, "%s", variable);
+    }
+    for (size_t i = 0; i < sizeof off / sizeof off[0]; i++) {
+        (void)snprintf(variable, sizeof variable, "REDIS_URL=redis://h?%s", off[i]);
+        CHECK(!takes(WORDS(RUN), WORDS(variable), "")->servers->tls, "%s", variable);
+    }
+}
+
 static void test_line_ends(void)
 {
     static const char *const lists[] = {"redis://h:1\n", "redis://h:1\r\n", "redis://h:1\r",
@@ -356,6 +375,7 @@ int main(void)
     test_users();
     test_urls();
     test_redis_url();
+    test_tls_parameters();
     test_line_ends();
     test_connection_strings();
     test_hidden_quotes();

@@ -2,6 +2,7 @@
  * Input that does not mean what it looks like: a warning or an error names the cause.
  */
 #include <stdlib.h>
+#include <string.h>
 
 #include "check.h"
 #include "config_fixture.h"
@@ -85,6 +86,23 @@ static void test_servers(void)
     is_silent(WORDS(RUN), NO_WORDS, "REDISLOCK_URL=redis://:pw@h\nREDISLOCK_URL='redis://:pw@h'");
 }
 
+static void test_lost_tls(void)
+{
+    static const char warning[] = "without TLS; remove the blanks in a cluster's URL, or give each";
+    warns(WORDS("-u", "rediss+cluster://a, hunter2, c", RUN), NO_WORDS, "", warning);
+    CHECK(strstr(loaded.message, "hunter2") == NULL, "the host is not repeated");
+    CHECK(loaded.config.server_count == 3 && !loaded.config.servers[1].tls, "the list stays");
+    warns(WORDS("-q", RUN), WORDS("REDISLOCK_URL=rediss://a b rediss://c d e"), "", warning);
+    warns(WORDS("-urediss://a", "-ub", "-uc", "--list"), NO_WORDS, "", warning);
+    warns(WORDS(RUN), NO_WORDS, "REDISLOCK_URL=a valkeys://b c", warning);
+    is_silent(WORDS("-u", "rediss+cluster://a,b,c", RUN), NO_WORDS, "");
+    is_silent(WORDS("-u", "rediss://a redis://b c", RUN), NO_WORDS, "");
+    is_silent(WORDS("-u", "a b rediss://c", RUN), NO_WORDS, "");
+    is_silent(WORDS("-uh", RUN), NO_WORDS, "REDISLOCK_URL=rediss://a b c");
+    load(WORDS(RUN), NO_WORDS, "REDISLOCK_URL=rediss://a b c\n" SERVER);
+    CHECK(strstr(loaded.message, "TLS") == NULL, "a line that was replaced does not count");
+}
+
 /* job/child.c and cli/warnings.c each have a list of these variables. */
 static void test_variables_of_job(void)
 {
@@ -133,6 +151,7 @@ int main(void)
     test_names();
     test_forgotten_name();
     test_servers();
+    test_lost_tls();
     test_variables_of_job();
     test_ignored_options();
     test_causes();
