@@ -21,7 +21,7 @@ struct member {
     atomic_bool has_turn; /* it may print messages */
     bool has_thread;
     pthread_t thread;
-    enum failure first_result; /* of the thread's request */
+    enum failure first_result; /* of the last request before its turn */
 };
 
 static struct deadline request_deadline(const struct inspection *inspection)
@@ -149,23 +149,43 @@ static int inspect_member(struct member *member, inspection_function *inspect)
     return inspect(&member->inspection);
 }
 
-static void print_server(const struct config *config, size_t index)
+/* A server that has not answered is not asked again, so it takes only one timeout. */
+static const struct lock_state *read_before_turn(struct member *member)
+{
+    struct inspection *inspection = &member->inspection;
+    if (!is_open(member) || failure_info(member->first_result)->is_temporary)
+        return NULL;
+    member->first_result = read_lock(inspection, inspection->config->name);
+    waiting_end(&inspection->waiting);
+    return member->first_result == NO_FAILURE ? inspection->state : NULL;
+}
+
+static size_t choose_first(const struct config *config, struct member *members,
+                           inspection_choice *choose, void *context)
+{
+    const struct lock_state *states[CONFIG_SERVERS_MAX];
+    for (size_t i = 0; i < config->server_count; i++)
+        states[i] = read_before_turn(&members[i]);
+    return choose(config, states, context);
+}
+
+static void print_server(const struct config *config, size_t index, bool is_first)
 {
     char address[URL_SHOWN_MAX];
     char storage[URL_SHOWN_MAX + 16];
     struct text line = TEXT_OVER(storage);
     url_show(&config->servers[index], address, sizeof(address));
     if (config->json) {
-        json_begin_server(address, index == 0);
+        json_begin_server(address, is_first);
         return;
     }
-    (void)fputs(index == 0 ? "" : "\n", stdout);
+    (void)fputs(is_first ? "" : "\n", stdout);
     text_addf(&line, "server %s", address);
     output_text(&line);
 }
 
-static struct tally inspect_members(const struct config *config, inspection_function *inspect,
-                                    void *context, bool has_headings)
+static struct tally inspect_members(const struct config *config, inspection_choice *choose,
+                                    inspection_function *inspect, void *context, bool has_headings)
 {
     const size_t count = config->server_count;
     struct member members[CONFIG_SERVERS_MAX] = {0};
@@ -180,13 +200,20 @@ static struct tally inspect_members(const struct config *config, inspection_func
         join_thread(&members[i]);
         waiting_end(&members[i].inspection.waiting);
     }
-    for (size_t i = 0; i < count; i++) {
+    size_t first = choose != NULL && count > 1 ? choose_first(config, members, choose, context) : 0;
+    bool is_decided = false;
+    int status = STATUS_OK;
+    for (size_t turn = 0; turn < count; turn++) {
+        const size_t i = (first + turn) % count;
         struct inspection *inspection = &members[i].inspection;
-        if (has_headings)
-            print_server(config, i);
-        int status = inspect_member(&members[i], inspect);
-        if (has_headings && config->json)
-            json_end_server(inspection->printed_json, i + 1 == count);
+        if (!is_decided) {
+            if (has_headings)
+                print_server(config, i, turn == 0);
+            status = inspect_member(&members[i], inspect);
+            if (has_headings && config->json)
+                json_end_server(inspection->printed_json, turn + 1 == count);
+            is_decided = inspection->decides_for_all;
+        }
         inspect_close(inspection->inspector);
         free(inspection->state);
         if (status == STATUS_HELD) {
@@ -202,13 +229,19 @@ static struct tally inspect_members(const struct config *config, inspection_func
 struct tally inspection_servers(const struct config *config, inspection_function *inspect,
                                 void *context)
 {
-    return inspect_members(config, inspect, context, config->server_count > 1);
+    return inspect_members(config, NULL, inspect, context, config->server_count > 1);
 }
 
 struct tally inspection_servers_quietly(const struct config *config, inspection_function *inspect,
                                         void *context)
 {
-    return inspect_members(config, inspect, context, false);
+    return inspect_members(config, NULL, inspect, context, false);
+}
+
+struct tally inspection_servers_by_choice(const struct config *config, inspection_choice *choose,
+                                          inspection_function *inspect, void *context)
+{
+    return inspect_members(config, choose, inspect, context, config->server_count > 1);
 }
 
 int inspection_majority(const struct config *config, const struct tally *tally)

@@ -19,6 +19,7 @@ struct inspection {
     struct lock_state *state; /* the lock that was read last */
     struct waiting waiting;   /* reports that the server does not answer */
     bool printed_json;        /* a JSON array was begun */
+    bool decides_for_all;     /* set by the mode: the later servers are skipped, with this result */
     void *context;            /* of the mode; the same for all servers */
 };
 
@@ -42,6 +43,17 @@ struct tally inspection_servers(const struct config *config, inspection_function
 /* Does the same without headings. */
 struct tally inspection_servers_quietly(const struct config *config, inspection_function *inspect,
                                         void *context);
+
+/* Returns the index of a server. The state of a server that cannot be read is NULL. */
+typedef size_t inspection_choice(const struct config *config,
+                                 const struct lock_state *const *states, void *context);
+
+/*
+ * Does the same as inspection_servers. But with several servers, it first reads the lock on all of
+ * them, and begins with the one that `choose` returns.
+ */
+struct tally inspection_servers_by_choice(const struct config *config, inspection_choice *choose,
+                                          inspection_function *inspect, void *context);
 
 /* Returns the result of the majority. */
 int inspection_majority(const struct config *config, const struct tally *tally);

@@ -16,6 +16,7 @@
 struct removal {
     struct holder confirmed; /* the last one that the user has agreed to remove */
     int64_t since_ms;        /* when the first server was asked to remove it; 0: not yet */
+    bool needs_confirmation; /* before the first change on any server */
 };
 
 /*
@@ -213,10 +214,49 @@ static int unlock(struct inspection *inspection)
     return STATUS_HELD;
 }
 
+/* --- A quorum --------------------------------------------------------------------------------- */
+
+/*
+ * A server without a holder is changed without a question, so one with a holder comes first. But if
+ * no question is possible, a leftover on a minority must not keep a script from using the others.
+ */
+static size_t choose_first(const struct config *config, const struct lock_state *const *states,
+                           void *context)
+{
+    struct removal *removal = context;
+    const size_t count = config->server_count;
+    size_t first_held = count;
+    size_t not_free = 0;
+    for (size_t i = 0; i < count; i++) {
+        bool is_held = states[i] != NULL && states[i]->holder_count > 0;
+        if (is_held && is_comparable(states[i]) && isatty(STDIN_FILENO) == 1) {
+            removal->needs_confirmation = true;
+            return i;
+        }
+        if (is_held && first_held == count)
+            first_held = i;
+        not_free += is_held || states[i] == NULL;
+    }
+    removal->needs_confirmation = first_held < count && not_free > count / 2;
+    return removal->needs_confirmation ? first_held : 0;
+}
+
+/* After the first change, an answer or a refusal applies only to its own server. */
+static int unlock_server(struct inspection *inspection)
+{
+    const struct removal *removal = inspection->context;
+    int status = unlock(inspection);
+    inspection->decides_for_all =
+        removal->since_ms == 0 && (removal->needs_confirmation || status == STATUS_HELD);
+    return status;
+}
+
 int command_unlock(const struct config *config)
 {
     struct removal removal = {.since_ms = 0};
-    struct tally tally = inspection_servers(config, unlock, &removal);
+    struct tally tally =
+        config->force ? inspection_servers(config, unlock, &removal)
+                      : inspection_servers_by_choice(config, choose_first, unlock_server, &removal);
     line_print_unknown_waiters(config->server_count);
     return inspection_finish(config, &tally);
 }
