@@ -21,6 +21,14 @@ load ../lib/servers
     run -64 lock --status --within soon job
 }
 
+@test "the reason for status 3 is complete after a long URL" {
+    local port sentinels
+    free_port port
+    printf -v sentinels "127.0.0.%d:$port," {101..109}
+    URL=redis+sentinel://${sentinels%,}/$(printf 'm%.0s' {1..100}) run -3 lock --connect-timeout 1 --status --within 1h job
+    assert_line_output ': Connection refused$'
+}
+
 @test "the worst result comes first, and no line contains a |" {
     lock good -- true
     rcli rpush lock:list x

@@ -51,6 +51,18 @@ days_left() {
     assert_equal "$(days_left)" 736
 }
 
+@test "--list and the metrics have a shared or slot holder whose record has expired" {
+    local kind
+    for kind in -s -S2; do
+        hold daemon "$kind" job
+        rcli del "$(state_key job)"
+        run -0 lock --list
+        assert_line_output "^job +$HOSTNAME $daemon "
+        lock --list --metrics | grep -x 'redislock_held{name="job"} 1'
+        let_go daemon
+    done
+}
+
 @test "a success that version 0.1.0 has recorded survives a later failure" {
     rcli hset "$(state_key job)" runs 1 last_host web-1 last_start "$(date +%s)000" last_ms 5 last_status 0 >/dev/null
     run -1 lock job -- false

@@ -41,6 +41,7 @@ class Once:
     unreported: int = 0
     request: tuple[Run, str, str | None] | None = None  # with its result and refusal; None if it is not certain
     hosts: set[str] = field(default_factory=set)
+    has_run: bool = False  # a run has used --once; after a loss of data, no request may show this
     has_later_plain_success: bool = False  # it counts instead of a mark, unless a run has used --once
 
 
@@ -63,7 +64,7 @@ class Record:
     @property
     def success(self) -> Success | None:
         """Returns the success that counts for --within and the metrics."""
-        is_mark_older = self.once and not self.once.hosts and self.once.has_later_plain_success
+        is_mark_older = self.once and not self.once.has_run and self.once.has_later_plain_success
         return self.once.success if self.once and not is_mark_older else self.plain_success
 
     @property
@@ -97,6 +98,7 @@ class Record:
         if run.options.once_ms:
             self.use_once().request = run, result, refusal
             self.use_once().hosts.add(run.options.host)
+            self.use_once().has_run = True
 
     def add_attempt(self, run: Run, clock: Clock) -> None:
         self.attempts = self.attempts_of(run, clock) + 1
@@ -107,6 +109,7 @@ class Record:
     def restore_attempt(self, run: Run) -> None:
         if run.attempt:
             self.attempts, self.tick = run.attempt
+            self.use_once().has_run = True
 
     def add_unstarted(self, run: Run, now: Moment) -> None:
         self.failures += 1

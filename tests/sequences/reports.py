@@ -71,8 +71,6 @@ class Reports:
     async def within(self) -> Pair:
         """Asks for a duration that is a little longer or shorter than the age of the last success."""
         success, duration_ms, expected = self.model.record.success, LONG, 2
-        if self.model.one_has_missed and self.model.record.once and self.model.record.plain_success:
-            return ANY, None  # this success counts on a server that has missed every use of --once
         if success:
             age = self.stopwatch.age(self._end_of(success))
             is_too_old = age.low > 1 and self.model.clock.steps % 3 == 0

@@ -62,6 +62,7 @@ static void add_success(struct once_record *sum, const struct once_record *other
 static void add_once(struct once_record *sum, const struct once_record *other, int64_t shift_ms)
 {
     sum->is_used = sum->is_used || other->is_used;
+    sum->has_run = sum->has_run || other->has_run;
     add_success(sum, other, shift_ms);
     if (other->last_request.start_ms > 0 &&
         other->last_request.start_ms + shift_ms > sum->last_request.start_ms) {

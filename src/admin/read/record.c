@@ -124,6 +124,20 @@ static const char *read_refusal(const struct once_record *once, const struct rep
     return NULL;
 }
 
+/*
+ * --unlock --done also writes the fields of a success, so only that of a run proves its use. After a
+ * loss of data, a running job stores no request. But it stores its attempt, its failure, and the
+ * field ONCE_HOLDER, which remains as an empty string.
+ */
+static bool has_run_with_once(const struct record *record, const struct reply *fields)
+{
+    const struct once_record *once = &record->once;
+    return once->last_request_result[0] != '\0' ||
+           (once->done_host[0] != '\0' && !record_has_done_mark(record)) || once->attempts > 0 ||
+           once->failures_since_done > 0 ||
+           find_field(fields, LUA_FIELD_ONCE_HOLDER)->kind != REPLY_NIL;
+}
+
 static void read_once(struct record *record, const struct reply *fields)
 {
     struct once_record *once = &record->once;
@@ -141,7 +155,8 @@ static void read_once(struct record *record, const struct reply *fields)
     once->last_refusal = read_refusal(once, fields);
     read_limits(&once->limits, fields);
     read_attempts(once);
-    once->is_used = once->last_request_result[0] != '\0' || once->done_host[0] != '\0';
+    once->has_run = has_run_with_once(record, fields);
+    once->is_used = once->has_run || record_has_done_mark(record);
 
     struct host host = {.asked_ms = once->last_request.start_ms};
     memcpy(host.name, once->last_request.host, sizeof(host.name));
@@ -259,19 +274,14 @@ bool record_has_done_mark(const struct record *record)
     return record->once.done_host[0] != '\0' && record->once.done_duration_ms < 0;
 }
 
-/* --unlock --done also writes the fields of --once for a name whose runs lack this option. */
-static bool has_run_with_once(const struct record *record)
-{
-    return record->once.is_used &&
-           (record->once.last_request_result[0] != '\0' || !record_has_done_mark(record));
-}
-
 /* Returns true if the members done_* describe the success that counts. */
 static bool does_done_count(const struct record *record)
 {
     const int64_t mark_ms = record->once.done_end_ms;
     const int64_t run_ms = any_success_ms(record);
-    if (!record->once.is_used || has_run_with_once(record) || run_ms == 0)
+    if (record->once.has_run)
+        return true;
+    if (!record->once.is_used || run_ms == 0)
         return record->once.is_used;
     if (record_is_in_future(record, mark_ms) != record_is_in_future(record, run_ms))
         return record_is_in_future(record, run_ms);
@@ -315,7 +325,7 @@ int64_t record_uncounted_success_ms(const struct record *record)
     /* a run with --once that was asked to stop has failed, even with status 0 */
     bool had_once = !record->last_success_lacked_once ||
                     (record->last_run_delays_next != 0 && record->last_run.status == 0);
-    return has_run_with_once(record) && end_ms > record->once.done_end_ms && !had_once ? end_ms : 0;
+    return record->once.has_run && end_ms > record->once.done_end_ms && !had_once ? end_ms : 0;
 }
 
 bool record_host_is_absent(const struct record *record, const struct host *host)

@@ -1,5 +1,6 @@
 /*
- * Finds the names of locks with SCAN. A lock is found by its own key or by that of its state.
+ * Finds the names of locks with SCAN. A lock is found by its own key, or by that of its state or
+ * of its shared holders, which can outlast the state.
  */
 #include "admin/read/scan.h"
 
@@ -12,6 +13,7 @@
 #define SCAN_COUNT   "1000" /* keys in a step, which takes less than a millisecond */
 #define RESTARTS_MAX 16
 #define STATE_END    "}:state"
+#define HOLDERS_END  "}:holders"
 
 /* Makes a pattern for SCAN that matches all keys with this prefix. */
 static void add_pattern(struct text *pattern, const char *prefix)
@@ -24,10 +26,15 @@ static void add_pattern(struct text *pattern, const char *prefix)
     text_add_char(pattern, '*');
 }
 
-/* Finds the name to which the key of a lock or of its state belongs; see keys.h. */
+static bool ends_with(const struct reply *key, const char *end)
+{
+    size_t length = strlen(end);
+    return key->length >= length && memcmp(key->bytes + key->length - length, end, length) == 0;
+}
+
+/* Finds the name to which one of these keys belongs; see keys.h. */
 static bool read_name(const char *prefix, const struct reply *key, struct text *name)
 {
-    size_t end_length = strlen(STATE_END);
     size_t prefix_length = strlen(prefix);
     if (key->kind != REPLY_STRING || key->length <= prefix_length ||
         memcmp(key->bytes, prefix, prefix_length) != 0)
@@ -35,9 +42,9 @@ static bool read_name(const char *prefix, const struct reply *key, struct text *
     const char *at = key->bytes + prefix_length;
     size_t length = key->length - prefix_length;
     if (*at == '{') {
-        size_t around = 1 + prefix_length + end_length;
-        if (length <= around || memcmp(at + 1, prefix, prefix_length) != 0 ||
-            memcmp(at + length - end_length, STATE_END, end_length) != 0)
+        const char *end = ends_with(key, HOLDERS_END) ? HOLDERS_END : STATE_END;
+        size_t around = 1 + prefix_length + strlen(end);
+        if (length <= around || memcmp(at + 1, prefix, prefix_length) != 0 || !ends_with(key, end))
             return false;
         at += 1 + prefix_length;
         length -= around;
