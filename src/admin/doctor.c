@@ -19,8 +19,9 @@
 
 struct examination {
     struct doctor doctor;
-    struct lease lease; /* of the test locks */
-    bool has_lease;     /* false: --ttl is too short, so no lock is tried */
+    struct lease lease;                  /* of the test locks */
+    bool has_lease;                      /* false: --ttl is too short, so no lock is tried */
+    struct url urls[CONFIG_SERVERS_MAX]; /* the servers, without the nodes that are down */
 };
 
 struct test_lock {
@@ -40,6 +41,7 @@ static void make_test_lock(struct test_lock *test, const struct examination *exa
     doctor_cluster_move_key(&key, hash_slot);
     test->settings = session_lock_settings(config, &examination->lease);
     test->settings.server_count = 1;
+    test->settings.urls = examination->urls;
     test->settings.server.url = url;
     test->settings.pid = getpid();
     test->settings.name = test->key + strlen(config->prefix);
@@ -48,13 +50,14 @@ static void make_test_lock(struct test_lock *test, const struct examination *exa
     test->settings.min_hold_ms = 0;
 }
 
-/* Examines `server`, which was opened with `settings` and stores the two hash slots. */
-static void examine_primary(struct examination *examination, struct server *server,
-                            const struct server_settings *settings, int hash_slot,
-                            int other_hash_slot)
+/*
+ * Examines `server`, which was opened with `settings` and stores the two hash slots. A job reaches
+ * it through `url`.
+ */
+static void examine_primary(struct examination *examination, const struct url *url,
+                            struct server *server, const struct server_settings *settings,
+                            int hash_slot, int other_hash_slot)
 {
-    /* a job reaches a node through the URL of its cluster */
-    const struct url *url = settings->named_by_server ? settings->url->origin : settings->url;
     struct doctor *doctor = &examination->doctor;
     struct test_lock test;
     make_test_lock(&test, examination, url, hash_slot);
@@ -71,20 +74,44 @@ static void examine_primary(struct examination *examination, struct server *serv
         (void)doctor_locks_try(doctor, &test.settings, "a shared lock");
 }
 
-/* Returns NULL after it has printed a failure. */
-static struct server *connect_to(struct doctor *doctor, const struct server_settings *settings)
+/*
+ * Returns NULL after it has printed a failure. If the node of a cluster is down, and its URL has
+ * another one, it only warns and sets `*is_skipped`.
+ */
+static struct server *connect_to(struct doctor *doctor, const struct server_settings *settings,
+                                 bool *is_skipped)
 {
     struct server *server = server_open(settings);
+    *is_skipped = false;
     if (server == NULL) {
         doctor_fail_request(doctor, FAILURE_OS, "out of memory");
         return NULL;
     }
     if (!settings->is_only_url || settings->named_by_server)
         doctor_print("server", "%s", server_address(server));
-    if (doctor_server_connect(doctor, server))
+    enum failure failure = doctor_server_connect(doctor, server);
+    if (failure == NO_FAILURE)
         return server;
+    *is_skipped = settings->url->scheme == URL_CLUSTER && settings->url->place_count > 1 &&
+                  failure_info(failure)->is_temporary;
+    if (*is_skipped)
+        doctor_warn("%s; trying the next node: repair this one, or remove it from --url",
+                    server_why(server));
+    else
+        doctor_fail_request(doctor, failure, server_why(server));
     server_close(server);
     return NULL;
+}
+
+/* Returns true if examine_url has left this node out of `cluster`. */
+static bool was_skipped(const struct url *cluster, const struct url_place *place)
+{
+    if (cluster->origin == NULL)
+        return false;
+    for (const struct url_place *down = cluster->origin->places; down < cluster->places; down++)
+        if (url_same_place(down, place))
+            return true;
+    return false;
 }
 
 static void examine_node(struct examination *examination, const struct url *cluster,
@@ -92,11 +119,31 @@ static void examine_node(struct examination *examination, const struct url *clus
 {
     const struct url url = url_at(cluster, &primary->place);
     struct server_settings settings = session_server(examination->doctor.config, &url);
+    bool is_skipped;
     settings.named_by_server = true;
-    struct server *server = connect_to(&examination->doctor, &settings);
+    if (was_skipped(cluster, &primary->place)) {
+        char address[URL_SHOWN_MAX];
+        url_show(&url, address, sizeof(address));
+        doctor_print("server", "%s", address);
+        doctor_fail_request(&examination->doctor, FAILURE_CLUSTER_DOWN,
+                            "this primary is down, and no replica has replaced it");
+        return;
+    }
+    struct server *server = connect_to(&examination->doctor, &settings, &is_skipped);
     if (server != NULL)
-        examine_primary(examination, server, &settings, primary->hash_slot, primary->hash_slot);
+        examine_primary(examination, cluster, server, &settings, primary->hash_slot,
+                        primary->hash_slot);
     server_close(server);
+}
+
+/* Returns true if a job would not stay on `server`, because it is not this primary. */
+static bool leads_to_other_node(const struct examination *examination, struct server *server,
+                                const struct url *url, const struct doctor_primary *primary)
+{
+    struct test_lock test;
+    make_test_lock(&test, examination, url, primary->hash_slot);
+    return server_may_redirect(server) &&
+           doctor_server_refuses_key(&examination->doctor, server, test.key);
 }
 
 static void examine_primaries(struct examination *examination, struct server *server,
@@ -112,9 +159,9 @@ static void examine_primaries(struct examination *examination, struct server *se
     doctor->has_nodes = url->scheme == URL_SENTINEL || url->scheme == URL_CLUSTER;
     size_t count = doctor_cluster_find(doctor, server, url, primaries);
     /* A single primary does not redirect, so it works even if it announces a wrong address. */
-    if (count <= 1) {
+    if (count == 0 || (count == 1 && !leads_to_other_node(examination, server, url, primaries))) {
         /* a cluster that refuses our questions shows itself by redirecting one of these slots */
-        examine_primary(examination, server, settings, 0, HASH_SLOTS - 1);
+        examine_primary(examination, url, server, settings, 0, HASH_SLOTS - 1);
     } else if (!server_may_redirect(server)) {
         doctor_fail_request(
             doctor, FAILURE_IS_CLUSTER,
@@ -124,6 +171,24 @@ static void examine_primaries(struct examination *examination, struct server *se
             examine_node(examination, url, &primaries[i]);
     }
     free(primaries);
+}
+
+/* Like a job, skips the first nodes of a cluster if they are down. So do all later checks. */
+static void examine_url(struct examination *examination, size_t index)
+{
+    const struct config *config = examination->doctor.config;
+    struct url *url = &examination->urls[index];
+    const struct server_settings settings = session_server(config, url);
+    bool is_skipped;
+    *url = config->servers[index];
+    struct server *server = connect_to(&examination->doctor, &settings, &is_skipped);
+    for (int next = 1; is_skipped; next++) {
+        *url = url_from_place(&config->servers[index], next);
+        server = connect_to(&examination->doctor, &settings, &is_skipped);
+    }
+    if (server != NULL)
+        examine_primaries(examination, server, &settings);
+    server_close(server);
 }
 
 /* Checks whether the servers are enough for a quorum, and whether they have one lock in common. */
@@ -141,7 +206,7 @@ static void examine_quorum(struct examination *examination)
     if (!examination->has_lease)
         return;
     struct test_lock test;
-    make_test_lock(&test, examination, doctor->config->servers, 0);
+    make_test_lock(&test, examination, examination->urls, 0);
     test.settings.server_count = count;
     doctor->status = STATUS_OK;
     if (doctor_locks_try(doctor, &test.settings, "an exclusive lock on a majority") && !all_work)
@@ -216,13 +281,8 @@ int command_doctor(const struct config *config)
     if (!descendants_adopt_orphans())
         doctor_warn(DESCENDANTS_NOT_ADOPTED);
     examine_lease(&examination);
-    for (size_t i = 0; i < config->server_count; i++) {
-        const struct server_settings settings = session_server(config, &config->servers[i]);
-        struct server *server = connect_to(&examination.doctor, &settings);
-        if (server != NULL)
-            examine_primaries(&examination, server, &settings);
-        server_close(server);
-    }
+    for (size_t i = 0; i < config->server_count; i++)
+        examine_url(&examination, i);
     if (config->server_count > 1)
         examine_quorum(&examination);
     return output_finish() == STATUS_OK ? examination.doctor.status : STATUS_OS;

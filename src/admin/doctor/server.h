@@ -7,8 +7,11 @@
 #include "admin/doctor/report.h"
 #include "redis/server.h"
 
-/* Checks the connection, the login and the latency. Returns false if the server cannot be used. */
-bool doctor_server_connect(struct doctor *doctor, struct server *server);
+/* Checks the connection, the login and the latency. Does not print a failure; see server_why. */
+enum failure doctor_server_connect(const struct doctor *doctor, struct server *server);
+
+/* Returns true if this node of a cluster does not serve `key`, for example because it is a replica. */
+bool doctor_server_refuses_key(const struct doctor *doctor, struct server *server, const char *key);
 
 /* Sends one command, which ends with NULL. Returns NULL if it is refused or there is no answer. */
 const struct reply *doctor_server_ask(const struct doctor *doctor, struct server *server,
