@@ -48,3 +48,59 @@ load ../lib/job
     kill -TERM "$job"
     reap_quiet job
 }
+
+# suspended_worker END...: starts a run with --wait-descendants, lets END end its command, and suspends its $WORKER. The
+# signal $ENDS ends this worker.
+suspended_worker() {
+    spawn job lock --wait-descendants k -c \
+        'echo $$; "$WITNESS" --out "$ROOM/log" --signals inf --exit-on "$ENDS" & until [ -e "$ROOM/end" ]; do sleep 0.02; done'
+    wait_for_line "$LOG" '^ready'
+    WORKER=$(witness_field "$LOG" ready)
+    "$@"
+    wait_until 10000 test ! -e "/proc/$(<"$ROOM/job.out")"
+    freeze "$WORKER"
+}
+
+@test "with --wait-descendants, each signal that asks the job to stop continues a worker of the ended command" {
+    local signal
+    for signal in TERM HUP; do
+        rm -f "$LOG" "$ROOM/end"
+        ENDS=$signal suspended_worker touch "$ROOM/end"
+        kill -"$signal" "$job"
+        reap_quiet job
+        assert_no_key lock:k
+    done
+}
+
+terminate_command() {
+    kill -TERM "$job"
+    wait_for_line "$ROOM/job.err" 'the command has ended'
+}
+
+@test "HUP also continues a worker that has survived a forwarded TERM" {
+    ENDS=HUP suspended_worker terminate_command
+    kill -HUP "$job"
+    reap job
+    assert_status 143
+    assert_no_key lock:k
+}
+
+@test "USR1 does not continue a worker, because it does not ask the job to stop" {
+    ENDS=TERM suspended_worker touch "$ROOM/end"
+    kill -USR1 "$job"
+    pause 0.3
+    process_stopped "$WORKER"
+}
+
+@test "with --wait-descendants, ^Z suspends only the workers of an ended command, and ^C continues them" {
+    echo 'while [ -e "/proc/$1" ]; do sleep 0.02; done; echo ready; exec sleep 100' >"$ROOM/worker"
+    on_shell <<'END'
+expect =>
+line $L --wait-descendants k -c '"$REDISLOCK_TOOLS/launch" -- sh $ROOM/worker $$ & exit 3'; echo "status $?"
+expect ready
+send \x1a
+never 500 =>
+send \x03
+expect status 3
+END
+}
