@@ -81,9 +81,17 @@ static const struct row login_table[] = {
     {NULL, NO_FAILURE, false},
 };
 
+size_t error_length_without_arguments(const char *reply, size_t length)
+{
+    static const char arguments[] = ", with args beginning";
+    const char *end = memmem(reply, length, arguments, strlen(arguments));
+    return end != NULL ? (size_t)(end - reply) : length;
+}
+
 static enum failure look_up(const struct row *row, const char *reply, size_t length,
                             enum failure otherwise)
 {
+    length = error_length_without_arguments(reply, length); /* a lock may be called LOADING */
     for (; row->code != NULL; row++) {
         const char *found = memmem(reply, length, row->code, strlen(row->code));
         if (found != NULL && (found == reply || row->anywhere))

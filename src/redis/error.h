@@ -8,6 +8,9 @@
 
 #include "base/failure.h"
 
+/* Returns the length of an error reply without the arguments that the server repeats at its end. */
+size_t error_length_without_arguments(const char *reply, size_t length);
+
 /* Returns the failure that an error reply stands for. `reply` does not include the leading '-'. */
 enum failure failure_of_reply(const char *reply, size_t length);
 

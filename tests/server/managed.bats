@@ -66,6 +66,19 @@ waits_by() {
     done
 }
 
+@test "without SUBSCRIBE a waiter also polls if the error repeats a name such as DATA_LOADING" {
+    local name
+    without SUBSCRIBE
+    for name in DATA_LOADING READONLY NOAUTH WRONGTYPE; do
+        hold holder "$name"
+        spawn waiter lock -w 1m "$name" -- echo turn
+        wait_until 5000 queue_length_is "$name" 1
+        let_go_quiet holder
+        reap_quiet waiter
+        assert_output turn
+    done
+}
+
 # twemproxy
 @test "if a proxy closes the connections that subscribe, a waiter polls" {
     redis_start

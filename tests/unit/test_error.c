@@ -76,6 +76,10 @@ static const struct {
     {"", FAILURE_NONSENSE},
     {"ERR", FAILURE_NONSENSE},
     {"ERR unknown command 'EVALSHA', with args beginning with: ", FAILURE_NONSENSE},
+    /* The arguments contain the name of the lock. */
+    {"ERR unknown command 'SUBSCRIBE', with args beginning with: 'lock:{lock:DATA_LOADING}:' ",
+     FAILURE_NONSENSE},
+    {"ERR unknown command `EVAL`, with args beginning with: `lock:NOAUTH`, ", FAILURE_NONSENSE},
     {"MOVED", FAILURE_NONSENSE},
     /* The code must be at the start of the reply. */
     {"ERR somebody is BUSY here", FAILURE_NONSENSE},
