@@ -19,7 +19,7 @@ setup() {
 
 # remedy_for SCRIPT: prints the last column of this row of the table.
 remedy_for() {
-    awk -F '`' -v script="$1" '/^\|/ && $2 == script { print $(NF - 1) }' "$(page_file)"
+    awk -F '`' -v script="$1" '/^\|/ && $2 == script { print $(NF - 1) }' "$(page_file)" | sed 's/\\|/|/g'
 }
 
 # assert_hidden ARG...: although ./work fails, this run of the lock `job` is a silent success, and the next one is skipped.
@@ -47,6 +47,12 @@ assert_taken_over() {
 @test "a later command hides a failure, but not with set -e" {
     assert_hidden job -c './work; echo done'
     assert_taken_over job -c "$(remedy_for './work; echo done')"
+}
+
+@test "set -e hides a failure before &&, but || exit does not" {
+    local script='set -e; ./work >x.new && mv x.new x; echo done'
+    assert_hidden job -c "$script"
+    assert_taken_over job -c "$(remedy_for "$script")"
 }
 
 @test "wait hides a failure, but not with a process ID" {
@@ -84,4 +90,22 @@ assert_taken_over() {
         done
     done
     run -0 lock job -- sh script
+}
+
+@test "if the script for several workers ends before its wait, only --wait-descendants keeps the lock for them" {
+    local end
+    printf '%s\n' '#!/bin/sh' 'until [ -e go ]; do sleep 0.02; done' >work
+    for end in false 'kill -KILL $$'; do
+        example workers | sed "s/^result=0/echo \$\$ >pid; $end/" >script
+        rm -f go
+        run lock job -c 'exec sh -e script >/dev/null 2>&1 3>&-'
+        run -0 lock job -- true
+        rm pid
+        spawn one lock --wait-descendants job -- sh -e script
+        wait_for_line pid .
+        wait_until 10000 process_gone "$(<pid)"
+        run -75 lock -w 300ms job -- true
+        touch go
+        reap one
+    done
 }
