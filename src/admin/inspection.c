@@ -213,6 +213,8 @@ static struct tally inspect_members(const struct config *config, inspection_choi
             if (has_headings && config->json)
                 json_end_server(inspection->printed_json, turn + 1 == count);
             is_decided = inspection->decides_for_all;
+        } else { /* its failure may be a reason for that result */
+            (void)end_request(inspection, members[i].first_result);
         }
         inspect_close(inspection->inspector);
         free(inspection->state);

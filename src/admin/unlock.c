@@ -225,20 +225,20 @@ static size_t choose_first(const struct config *config, const struct lock_state 
 {
     struct removal *removal = context;
     const size_t count = config->server_count;
-    size_t first_held = count;
+    size_t first = count;
     size_t not_free = 0;
+    bool is_removable = false; /* the holders on `first` */
     for (size_t i = 0; i < count; i++) {
         bool is_held = states[i] != NULL && states[i]->holder_count > 0;
-        if (is_held && is_comparable(states[i]) && isatty(STDIN_FILENO) == 1) {
-            removal->needs_confirmation = true;
-            return i;
-        }
-        if (is_held && first_held == count)
-            first_held = i;
         not_free += is_held || states[i] == NULL;
+        if (is_held && !is_removable) {
+            first = i;
+            is_removable = is_comparable(states[i]);
+        }
     }
-    removal->needs_confirmation = first_held < count && not_free > count / 2;
-    return removal->needs_confirmation ? first_held : 0;
+    bool can_ask = is_removable && isatty(STDIN_FILENO) == 1;
+    removal->needs_confirmation = first < count && (can_ask || not_free > count / 2);
+    return removal->needs_confirmation ? first : 0;
 }
 
 /* After the first change, an answer or a refusal applies only to its own server. */

@@ -92,6 +92,7 @@ decline_after_failure() {
     plain_take s2 job
     redis_kill9 s3
     run -64 quorum --connect-timeout 1 --unlock --done job
+    assert_line_output 's3/sock: Connection refused'
     redis_restart s3
     assert_changed ''
 }
@@ -106,6 +107,7 @@ decline_after_failure() {
     plain_take s1 job "$(printf '%05000d' 0)"
     plain_take s3 job
     unlock_on_terminal <<<$'expect [y/N]\nline n\nwait 75'
+    run -64 quorum --unlock --done job
     plain_take s3 job "$(printf '%05000d' 0)"
     unlock_on_terminal <<<'wait 76'
     assert_changed ''
