@@ -218,18 +218,19 @@ moved_to() {
 }
 
 @test "a sentinel that needs more than half a second for a reply can move a running job to the new primary" {
-    local name answers=()
+    local name sentinels=()
     for name in first second; do
         redis_start "$name" --tcp
-        answers+=("*2\\r\\n\$9\\r\\n127.0.0.1\\r\\n\$5\\r\\n$(redis_port "$name")\\r\\n")
+        talker_start --repeat-last "raw *2\\r\\n\$9\\r\\n127.0.0.1\\r\\n\$5\\r\\n$(redis_port "$name")\\r\\n"
+        sentinels+=("${TALKER_URL#unix://}")
     done
-    talker_start --repeat-last "${answers[@]/#/raw }"
-    SOCK=${TALKER_URL#unix://} proxy_start --tcp
+    SOCK=${sentinels[0]} proxy_start --tcp
     proxy_do delay 600 s2c
     URL=redis+sentinel://${PROXY_URL#redis://}/mymaster
     hold_with_events job -t 10 job
     redis_use first
     assert_key "$(state_key job)"
+    mv "${sentinels[1]}" "${sentinels[0]}" # only now, because a busy machine can make redislock ask twice at its start
     redis_use second
     wait_until 30000 key_exists lock:job
     let_go job
