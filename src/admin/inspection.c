@@ -213,7 +213,7 @@ static struct tally inspect_members(const struct config *config, inspection_choi
             if (has_headings && config->json)
                 json_end_server(inspection->printed_json, turn + 1 == count);
             is_decided = inspection->decides_for_all;
-        } else { /* its failure may be a reason for that result */
+        } else { /* report a failed server, because it may have caused the refusal */
             (void)end_request(inspection, members[i].first_result);
         }
         inspect_close(inspection->inspector);

@@ -53,7 +53,7 @@ struct url {
     char master[URL_MASTER_MAX + 1]; /* the name that the sentinels use for the primary */
     int place_count;                 /* 0 for redis:// and unix:// */
     struct url_place *places;        /* `host` and `port` are those of the first one */
-    const struct url *origin;        /* the parsed URL behind a copy of url_at; otherwise NULL */
+    const struct url *origin;        /* the URL from which url_at has made this one, or NULL */
 };
 
 /*
@@ -78,7 +78,7 @@ void url_wipe(struct url *url);
  */
 struct url url_at(const struct url *url, const struct url_place *place);
 
-/* Does the same, but returns the URL of a cluster without its places before `first`. */
+/* Returns the URL of a cluster without its places before `first`. Do not call url_wipe for it. */
 struct url url_from_place(const struct url *url, int first);
 
 bool url_same_place(const struct url_place *a, const struct url_place *b);

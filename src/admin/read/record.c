@@ -125,9 +125,9 @@ static const char *read_refusal(const struct once_record *once, const struct rep
 }
 
 /*
- * --unlock --done also writes the fields of a success, so only that of a run proves its use. After a
- * loss of data, a running job stores no request. But it stores its attempt, its failure, and the
- * field ONCE_HOLDER, which remains as an empty string.
+ * The mark of --unlock --done proves nothing, because a name without --once can have it too. After a
+ * loss of data, a running job does not store its request again. But it stores its attempt, its
+ * failure, and the field ONCE_HOLDER, which remains as an empty string.
  */
 static bool has_run_with_once(const struct record *record, const struct reply *fields)
 {

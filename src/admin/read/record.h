@@ -23,8 +23,8 @@ struct once_limits {
 
 /* The part behind --once. The members done_* describe the last run that has done the job. */
 struct once_record {
-    bool is_used;                         /* by a run, or by --unlock --done */
-    bool has_run;                         /* by a run, so runs without --once do not count */
+    bool is_used;                         /* a run or --unlock --done has written this part */
+    bool has_run;                         /* a run has used --once, so only such runs count */
     char done_host[HOLDER_FIELD_MAX + 1]; /* "": the job was never done */
     int64_t done_end_ms;
     int64_t done_duration_ms; /* -1: an administrator has marked the job as done */

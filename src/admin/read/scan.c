@@ -32,7 +32,7 @@ static bool ends_with(const struct reply *key, const char *end)
     return key->length >= length && memcmp(key->bytes + key->length - length, end, length) == 0;
 }
 
-/* Finds the name to which one of these keys belongs; see keys.h. */
+/* Finds the name to which the key of a lock, its state or its holders belongs; see keys.h. */
 static bool read_name(const char *prefix, const struct reply *key, struct text *name)
 {
     size_t prefix_length = strlen(prefix);
