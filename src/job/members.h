@@ -33,7 +33,7 @@ struct members {
     pid_t group;                                                 /* of the command */
     pid_t session;
     pid_t script;       /* of --attach; otherwise 0 */
-    pid_t script_group; /* the group that it leads; 0 once a search has not found this group */
+    pid_t script_group; /* the group that it leads; 0 if the last search has not found it */
     bool group_had_term;
     pid_t orphans[PROCESS_CHILDREN_MAX]; /* from members_note_orphans */
     size_t orphan_count;

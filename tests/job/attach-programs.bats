@@ -65,6 +65,17 @@ assert_programs_end() {
     wait_until 10000 process_gone "$(pid_of last)"
 }
 
+@test "with -k, an orphan is killed even if the script leads its group only after the stop has begun" {
+    echo '(./worker orphan &); sleep 60' >cleanup
+    # The first searches must not find a group. timeout(1) then makes one.
+    echo 'trap "sleep 0.2; exec timeout 60 sh cleanup" TERM
+        "$REDISLOCK_BIN" -t 200 -k 60 --max-runtime 500ms --attach k || exit; sleep 60 & wait' >script
+    spawn caller sh -c 'sh script; exit'
+    started orphan
+    lose_lock
+    wait_until 10000 process_gone "$(pid_of orphan)"
+}
+
 # timing: the programs must log TERM in the 500 ms before KILL.
 # bats test_tags=timing
 @test "with -k, the watchdog process stops the programs if the background process is killed" {

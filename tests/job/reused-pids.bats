@@ -88,3 +88,23 @@ wait_for test -s stranger
 kill -CONT "$background"
 SH
 }
+
+# timing: the background process must be suspended within the grace period.
+# bats test_tags=timing
+@test "the watchdog process of --attach -k spares a stranger's group with the number of the script" {
+    # The script still lives when the watchdog process is replaced, but never leads a group.
+    echo 'trap "sleep 1; exit" TERM; "$REDISLOCK_BIN" --attach -t 200 -k 3 --max-runtime 2s k || exit
+        echo $$ >number; ./worker slow & wait' >script
+    in_namespace <<'SH'
+sh script
+background=$(pgrep -x redislock) && watchdog=$(pgrep -x redislock-guard) || exit
+kill -STOP "$background"
+start_as "$(<number)" setsid sh -c 'sleep 100 & echo $! >stranger'
+wait $!
+kill -KILL "$background"
+wait_for is_gone "$watchdog"
+wait_for is_gone "$(sed -n 's/^ready //p' slow)"
+kill -0 "$(<stranger)" && echo alive
+SH
+    assert_line_output '^alive$'
+}
