@@ -14,9 +14,10 @@
 #include "base/log.h"
 #include "base/text.h"
 
-#define NAMES_MAX    131072 /* at most 75 MB */
-#define SEARCH_TIMES 30     /* the time limit of a search, in time limits of one step */
-#define SEARCH_SHARE 20     /* the live view searches for 1/20 of the time */
+#define NAMES_MAX    131072
+#define CAPACITY_MAX (NAMES_MAX + NAMES_MAX / 8) /* with room for duplicates; at most 85 MB */
+#define SEARCH_TIMES 30 /* the time limit of a search, in time limits of one step */
+#define SEARCH_SHARE 20 /* the live view searches for 1/20 of the time */
 
 static const char no_memory[] = "out of memory";
 static const char too_many[] = "there are too many locks; give a GLOB that matches fewer of them";
@@ -67,17 +68,29 @@ static void sort_and_remove_duplicates(struct names *names)
     names->count = kept + 1;
 }
 
+/* Returns false if it has dropped names, because there are more than NAMES_MAX different ones. */
+static bool sort_and_limit(struct names *names)
+{
+    sort_and_remove_duplicates(names);
+    if (names->count <= NAMES_MAX)
+        return true;
+    while (names->count > NAMES_MAX)
+        free(names->at[--names->count].text);
+    return end_early(names, too_many);
+}
+
 /* Makes room for one more name. */
 static bool reserve(struct names *names)
 {
     if (names->count < names->capacity)
         return true;
-    sort_and_remove_duplicates(names);
-    if (names->count < names->capacity / 8 * 7)
+    if (!sort_and_limit(names))
+        return false;
+    if (names->count < names->capacity / 8 * 7 || names->capacity == CAPACITY_MAX)
         return true;
-    if (names->capacity == NAMES_MAX)
-        return end_early(names, too_many);
     size_t capacity = names->capacity == 0 ? 64 : names->capacity * 2;
+    if (capacity > CAPACITY_MAX)
+        capacity = CAPACITY_MAX;
     struct name *at = realloc(names->at, capacity * sizeof(*at));
     if (at == NULL)
         return end_early(names, no_memory);
@@ -156,7 +169,7 @@ static enum failure collect(struct names *names)
         if (failure_is(result, FAILURE_OS))
             return result; /* the failure of this host, not of the node */
     }
-    sort_and_remove_duplicates(names);
+    (void)sort_and_limit(names);
     return failed == nodes ? names->gaps.result : NO_FAILURE;
 }
 
