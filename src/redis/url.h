@@ -42,6 +42,7 @@ struct url_place {
 struct url {
     enum url_scheme scheme;
     bool tls;
+    bool has_ignored_parameter; /* see url_parse_shared */
     char host
         [URL_HOST_MAX +
          1]; /* a name or address, such as "db", "10.0.0.1" or "fe80::1%eth0"; not for unix:// */

@@ -244,3 +244,37 @@ END
     run -69 "${ordinary[@]}" "$REDISLOCK_BIN" -u "unix://$SOCK" --doctor --connect-timeout 200ms
     assert_line_output "^failure .*Permission denied; use the server's TCP port, or $OWN_SERVER"
 }
+
+# parameter_warnings_are NUMBER REDIS_URL [OPTION]...: asserts how often --doctor warns about ignored parameters.
+parameter_warnings_are() {
+    REDIS_URL=$2 run "$REDISLOCK_BIN" --doctor "${@:3}"
+    assert_equal "$2: $(grep -c '^warning .*REDIS_URL .*REDISLOCK_URL on all hosts at the same time$' <<<"$output")" "$2: $1"
+}
+
+@test "only --doctor warns about ignored parameters of REDIS_URL, and it does not print them" {
+    local parameters
+    tcp_start
+    for parameters in database=2 dbindex=2 scheme=tls ssl_ca_certs=hunter2 ssl=false hunter2 'timeout=5&db=1' 'db=1&a=1&b=2'; do
+        parameter_warnings_are 1 "$URL?$parameters"
+        assert_status 0
+        [[ $output != *hunter2* ]]
+        REDIS_URL="$URL?$parameters" run -0 "$REDISLOCK_BIN" job -- true
+        assert_no_output
+    done
+}
+
+@test "--doctor warns once about the parameters of any server in REDIS_URL" {
+    servers_start 3
+    parameter_warnings_are 1 "$URLS?database=2"
+    parameter_warnings_are 1 "${URLS//,/?database=2 }"
+}
+
+@test "--doctor does not warn about the database, a request for TLS beside rediss://, or an unused REDIS_URL" {
+    tcp_start
+    parameter_warnings_are 0 "$URL?"
+    parameter_warnings_are 0 "$URL?db=2&"
+    parameter_warnings_are 0 "$URL?database=2" -u "$URL"
+    REDISLOCK_URL=$URL parameter_warnings_are 0 "$URL?database=2"
+    parameter_warnings_are 0 "${URL/redis/rediss}?ssl=true&TLS=1" --connect-timeout 200ms
+    parameter_warnings_are 1 "${URL/redis/rediss}?ssl=true&timeout=5" --connect-timeout 200ms
+}
