@@ -33,6 +33,7 @@ static const struct row table[] = {
     {"while the cluster is down", FAILURE_CLUSTER_DOWN, true}, /* these three inside a script */
     {"a slot not served", FAILURE_CLUSTER_DOWN, true},
     {"during rehashing of the slot", FAILURE_BUSY, true},
+    {"ERR Cluster is not yet configured", FAILURE_CLUSTER_DOWN, false}, /* Dragonfly */
     {"MASTERDOWN", FAILURE_PRIMARY_DOWN, true},
     {"ERR max number of clients", FAILURE_TOO_MANY_CLIENTS, false},
     {"READONLY", FAILURE_READONLY, true},

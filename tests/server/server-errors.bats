@@ -29,6 +29,18 @@ long_timeout=(--connect-timeout 60) # longer than a test, so redislock must exit
     refused
 }
 
+@test "a node of Dragonfly without its configuration is an outage: a run uses the next node, or --on-error" {
+    redis_start --tcp
+    talker_start --tcp --repeat-last 'reply -ERR Cluster is not yet configured'
+    URL=redis+cluster://${TALKER_URL#redis://}
+    run -69 --separate-stderr lock --connect-timeout 400ms job -- echo ran
+    assert_no_output
+    run -0 --separate-stderr lock --connect-timeout 400ms --on-error run job -- echo ran
+    assert_output ran
+    URL=$URL,127.0.0.1:$(redis_port) run -0 lock job -- printenv REDISLOCK_LOCK_KEY
+    assert_output lock:job
+}
+
 # silent_after ITEM: starts a server that replies with ITEM to the first request, and then does not reply any more.
 # Sets TALKER_URL.
 silent_after() {

@@ -22,6 +22,7 @@ static const struct {
      FAILURE_SCRIPT_RUNNING},
     {"TRYAGAIN Multiple keys request during rehashing of slot", FAILURE_BUSY},
     {"CLUSTERDOWN The cluster is down", FAILURE_CLUSTER_DOWN},
+    {"ERR Cluster is not yet configured", FAILURE_CLUSTER_DOWN},
     {"ERR Script attempted to execute a write command while the cluster is down and "
      "readonly" SCRIPT,
      FAILURE_CLUSTER_DOWN},
