@@ -40,6 +40,8 @@ connected() {
     assert_nothing_locked
 }
 
+# timing: the two signals count as one only if redislock reads them within 100 ms.
+# bats test_tags=timing
 @test "if timeout(1) sends TERM to redislock and then to its process group, the command receives it once" {
     spawn job lock k -- "$WITNESS" --signals inf --exit-on ALRM --out "$LOG"
     wait_for_line "$LOG" '^ready'
