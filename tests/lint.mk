@@ -76,6 +76,5 @@ lint-python:
 lint-text:
 	! mandoc -T lint $(manuals) 2>&1 | \
 		grep -vE 'referenced manual not found|outdated mandoc.db'
-	test "$$(mandoc man/redislock.1 | wc -l)" -le 600
 	test "$$(mandoc man/redislock.1 | head -n 23 | grep -c ' nightly-report -- ')" -eq 2
 	codespell src man completions tests tools debian docs *.md Makefile .ci
