@@ -69,7 +69,7 @@ bool value_parse_duration(const char *text, int64_t *duration_ms, const char **w
             return false;
         }
         if (at == text && name_length == 1 && *name == 'M') { /* but 1H30M is clear */
-            *why = "may mean minutes or months; write m for minutes, or 30d for a month";
+            *why = "may mean minutes or months; write m for minutes, or d for days";
             return false;
         }
         int64_t whole = count > 0 ? text_parse_number(at, count, DURATION_MAX_MS / unit) : 0;

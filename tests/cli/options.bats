@@ -173,6 +173,20 @@ END
     assert_no_stderr
 }
 
+@test "if the value of --once is not a duration, the message gives the rule; for other options it does not" {
+    local value rule='use a quarter of the period, such as 6h for a daily job and 7d for a monthly one'
+    for value in 1month monthly daily; do
+        run -64 --separate-stderr lock --once "$value" job -- true
+        assert_one_line "--once: '$value' is not a duration such as 90s, 5min or 1h30m; $rule\$"
+    done
+    run -64 --separate-stderr lock --once 1M job -- true
+    assert_one_line "--once: '1M' may mean minutes or months; write m for minutes, or d for days; $rule\$"
+    run -64 --separate-stderr lock --min-hold 1M job -- true
+    assert_one_line "--min-hold: '1M' may mean minutes or months; write m for minutes, or d for days\$"
+    run -64 --separate-stderr lock --status --within 1M job
+    assert_one_line "--within: '1M' may mean minutes or months; write m for minutes, or d for days\$"
+}
+
 @test "an invalid command line exits 64 with one message, and redislock neither connects nor runs the command" {
     local touch=(touch "$ROOM/ran")
     bad() {

@@ -8,7 +8,7 @@
 #include "check.h"
 
 #define NOT_A_DURATION "is not a duration such as 90s, 5min or 1h30m"
-#define MAY_BE_MONTHS  "may mean minutes or months; write m for minutes, or 30d for a month"
+#define MAY_BE_MONTHS  "may mean minutes or months; write m for minutes, or d for days"
 #define TOO_LONG       "is longer than 3650d"
 
 static void accepts(const char *text, int64_t expected_ms)
