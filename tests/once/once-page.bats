@@ -55,7 +55,7 @@ values_for() {
 60 hourly
 $((24 * 60)) daily
 $((7 * 24 * 60)) weekly
-$((28 * 24 * 60)) monthly
+$((28 * 24 * 60)) monthly, .*
 END
 }
 
@@ -98,6 +98,78 @@ seconds_of() {
 @test "a manual run at noon cancels the run at 2:00 with 20h, but not with 6h" {
     assert_equal "$(started_at 20h 0 $((14 * 60)))" 0
     assert_equal "$(started_at 6h 0 $((14 * 60)))" "0 $((14 * 60))"
+}
+
+# month_end DAY...: starts a run with $once on each of these days. Its script works only on the 31st, and prints that day.
+month_end() {
+    local day before=$1
+    for day; do
+        hours_pass $(((day - before) * 24)) >/dev/null
+        redislock --once "$once" -w "$wait" job -c "[ $day = 31 ] || exit 0; echo $day" || return
+        before=$day
+    done
+}
+
+# job_fails: a run with $once fails, and the lock that it leaves for a minute expires.
+job_fails() {
+    run -3 redislock --once "$once" job -c 'exit 3'
+    rcli del "$(lock_key job)"
+}
+
+@test "a script that picks its own day is skipped in silence with the row monthly, but not with the row daily" {
+    values_for 'monthly, .*'
+    run -0 month_end 28 29 30 31
+    assert_output ''
+    rcli flushall
+    values_for daily
+    run -0 month_end 28 29 30 31
+    assert_output 31
+}
+
+@test "a monthly line with retries on the next two days repeats the job with the row daily, but not with the row monthly" {
+    values_for daily
+    assert_equal "$(started_at "$once" 0 1440 2880)" '0 1440 2880'
+    values_for 'monthly, .*'
+    assert_equal "$(started_at "$once" 0 1440 2880)" 0
+}
+
+@test "with the date tested in the script, the idle runs hide a failed 31 March from --within" {
+    values_for daily
+    month_end 28 29 30
+    hours_pass 24
+    job_fails
+    hours_pass $((28 * 24)) # 28 April, just before the next idle run
+    run -0 redislock --status --within 32d job
+}
+
+@test "with the date tested before redislock, --within alerts on 1 April after a failed 31 March" {
+    values_for 'monthly, .*'
+    redislock --once "$once" job -- true # 28 February
+    hours_pass $((31 * 24))
+    job_fails
+    run -0 redislock --status --within 32d job
+    hours_pass 25
+    run -2 redislock --status --within 32d job
+}
+
+@test "a host that takes over after midnight succeeds without work, unless the date is tested before redislock" {
+    local name
+    values_for daily
+    echo 31 >day
+    hold one --once "$once" inside
+    hold two --once "$once" outside
+    spawn inside redislock --once "$once" -w "$wait" inside -c 'grep -qx 31 day || exit 0; echo inside >>worked'
+    spawn outside sh -c "grep -qx 31 day && exec redislock --once $once -w $wait outside -c 'echo outside >>worked'"
+    for name in inside outside; do
+        wait_until 10000 queue_length_is "$name" 1
+    done
+    echo 1 >day
+    for name in inside outside; do
+        redislock --unlock --force "$name"
+        reap_quiet "$name" 20000
+        run -0 redislock --status --within 1h "$name"
+    done
+    assert_equal "$(<worked)" outside
 }
 
 @test "after HUP, the success counts with nohup before redislock, but not with nohup behind it" {
