@@ -3,7 +3,7 @@
 
 stdenv.mkDerivation {
   pname = "redislock";
-  version = "1.0.16";
+  version = "1.0.17";
   src = lib.cleanSource ../..;
 
   nativeBuildInputs = [ pkg-config ];
