@@ -126,6 +126,24 @@ job_fails() {
     assert_output 31
 }
 
+@test "a line that starts a minute earlier than last Monday is skipped with the row monthly, but not with the row weekly" {
+    values_for 'monthly, .*'
+    assert_equal "$(started_at "$once" 0 10079)" 0
+    values_for weekly
+    assert_equal "$(started_at "$once" 0 10079)" '0 10079'
+}
+
+@test "after the test of the date has left the script, the last idle run counts until --reset" {
+    local reset
+    reset=$(inline_example 'redislock --reset')
+    values_for 'monthly, .*'
+    month_end 28
+    hours_pass $((3 * 24))
+    assert_equal "$(month_end 31)" ''
+    sh -c "${reset/NAME/job}"
+    assert_equal "$(month_end 31)" 31
+}
+
 @test "a monthly line with retries on the next two days repeats the job with the row daily, but not with the row monthly" {
     values_for daily
     assert_equal "$(started_at "$once" 0 1440 2880)" '0 1440 2880'
