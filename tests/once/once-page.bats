@@ -133,7 +133,7 @@ job_fails() {
     assert_equal "$(started_at "$once" 0 10079)" '0 10079'
 }
 
-@test "after the test of the date has left the script, the last idle run counts until --reset" {
+@test "if the test of the date is moved out of the script, the last idle run counts until --reset" {
     local reset
     reset=$(inline_example 'redislock --reset')
     values_for 'monthly, .*'
