@@ -256,6 +256,7 @@ file_shown() {
     : >go.first
     WHO=first run -0 sh -c "$(example fenced)"
     assert_equal "$(<report.csv.fence)" "$(state_field fence nightly-report)"
+    redislock --reset nightly-report # or --once skips the next run
     WHO=stuck run -124 sh -c "$(example fenced | sed 's/--max-runtime 1h/--max-runtime 200ms/')"
     assert_equal "$(file_shown)" 'report of first'
 }
