@@ -57,14 +57,14 @@ have_ended() {
     here "$ROOM/crontab"
     printf '0 2 * * * %s\n' "$(record redislock --min-hold 30s -t 10s outcome -- ./job)" \
         'redislock plain -- ./plain.sh' >>"$ROOM/crontab"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2 -10
 
-    it_is '2027-01-05 02:00:01'
+    it_is '2021-01-05 02:00:01'
     have_ended 1
     wait_until 10000 has_lines ran.plain.sh 1
-    it_is '2027-01-05 02:00:11'
+    it_is '2021-01-05 02:00:11'
     have_ended 2
     wait_until 10000 has_lines ran.plain.sh 2
     # With a plain lock, both hosts run the short jobs.
@@ -102,11 +102,11 @@ END
         lines+=("0 2 * * * $(record redislock --once 15s -w 25s -t 2s "once-$job" -- ./ten "$job")")
     done
     crontab_of "${lines[@]}"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2 -3
     host web-3 3
-    it_is '2027-01-05 01:59:58' # 02:00:01 on web-3
+    it_is '2021-01-05 01:59:58' # 02:00:01 on web-3
     have_ended 30
     assert_equal "$(sort -n 'done' | xargs)" '1 2 3 4 5 6 7 8 9 10'
     # Of three runs of each job, only the killed and the failed ones do not exit with 0.
@@ -118,12 +118,12 @@ END
 @test "when daylight saving time begins, a job in the missing hour succeeds once" {
     export TZ=CET-1CEST,M3.5.0,M10.5.0/3
     crontab_of "30 2 * * * $(record redislock --once 6h -w 1h job -- ./job)"
-    it_is '2027-03-28 01:59:30'
+    it_is '2021-03-28 01:59:30'
     host web-1
     host web-2 -60
-    it_is '2027-03-28 03:00:01'
+    it_is '2021-03-28 03:00:01'
     have_ended 1
-    it_is '2027-03-28 03:01:01'
+    it_is '2021-03-28 03:01:01'
     have_ended 2
     assert_equal "$(<ran)" web-1
     assert_equal "$(xargs <statuses)" '0 web-1 0 web-2'
@@ -134,13 +134,13 @@ END
     # Cron starts the first line once, unless the host was restarted, and the second one in both hours.
     crontab_of "30 2 * * * $(record redislock --once 6h -w 1h job -- ./job)" \
         "*/30 2 * * * $(record redislock --once 6h -w 1h other -- ./job)"
-    it_is '2027-10-31 00:29:30 UTC'
+    it_is '2021-10-31 00:29:30 UTC'
     host web-1
-    it_is '2027-10-31 00:30:01 UTC' # 02:30 CEST
+    it_is '2021-10-31 00:30:01 UTC' # 02:30 CEST
     have_ended 2
-    it_is '2027-10-31 01:29:30 UTC'
+    it_is '2021-10-31 01:29:30 UTC'
     host web-2
-    it_is '2027-10-31 01:30:01 UTC' # 02:30 CET
+    it_is '2021-10-31 01:30:01 UTC' # 02:30 CET
     have_ended 5
     assert_equal "$(xargs <ran)" 'web-1 web-1'
     assert_equal "$(sort statuses | uniq -c | xargs)" '3 0 web-1 2 0 web-2'
@@ -151,13 +151,13 @@ END
 @test "a job that takes longer than the time of --once runs once per tick" {
     echo 'sleep 4' | tee run-1 >run-2
     crontab_of "0 2 * * * $(record redislock --once 3s -w 1m job -- ./job)"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2
-    it_is '2027-01-05 02:00:01'
+    it_is '2021-01-05 02:00:01'
     have_ended 2
     assert_equal "$(wc -l <ran)" 1
-    it_is '2027-01-06 02:00:01'
+    it_is '2021-01-06 02:00:01'
     have_ended 4
     assert_equal "$(wc -l <ran)" 2
     assert_equal "$(cut -d' ' -f1 statuses | xargs)" '0 0 0 0'
@@ -170,14 +170,14 @@ is_running() {
 
 @test "if Redis is down at the tick, the job succeeds once when Redis is back" {
     crontab_of "0 2 * * * $(record redislock --once 6h -w 4h job -- ./job)"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2
     redis_stop
-    it_is '2027-01-05 02:00:01'
+    it_is '2021-01-05 02:00:01'
     wait_until 10000 is_running web-1
     wait_until 10000 is_running web-2
-    it_is '2027-01-05 02:10:01'
+    it_is '2021-01-05 02:10:01'
     redis_restart
     have_ended 2
     assert_equal "$(wc -l <ran)" 1
@@ -195,17 +195,17 @@ redis_forget() {
     local restart day=4
     echo 'until [ -e go ]; do sleep 0.1; done' >run-1
     crontab_of "0 2 * * * $(record redislock --once 6h -w 4h job -- ./job)"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2 -10
     for restart in redis_restart redis_forget; do
         day=$((day + 1))
         rm -f go ran statuses
-        it_is "2027-01-0$day 02:00:01"
+        it_is "2021-01-0$day 02:00:01"
         wait_until 10000 has_lines ran 1
         "$restart"
         wait_until 10000 key_exists "$(lock_key job)" # without the data, redislock restores it
-        it_is "2027-01-0$day 02:00:11"
+        it_is "2021-01-0$day 02:00:11"
         wait_until 10000 is_running web-2
         touch go
         have_ended 2
@@ -217,24 +217,24 @@ redis_forget() {
 # done_before_late_host: web-1 does the job of 2:00. The clock of web-2 is 10 seconds late, so it has not started it yet.
 done_before_late_host() {
     crontab_of "0 2 * * * $(record redislock --once 6h -w 4h job -- ./job)"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2 -10
-    it_is '2027-01-05 02:00:01'
+    it_is '2021-01-05 02:00:01'
     have_ended 1
 }
 
 @test "if Redis is restarted after the job, a host whose clock is late runs it again only if the data was lost" {
     done_before_late_host
     redis_restart
-    it_is '2027-01-05 02:00:11'
+    it_is '2021-01-05 02:00:11'
     have_ended 2
     assert_equal "$(<ran)" web-1
 
-    it_is '2027-01-06 02:00:01'
+    it_is '2021-01-06 02:00:01'
     have_ended 3
     redis_forget
-    it_is '2027-01-06 02:00:11'
+    it_is '2021-01-06 02:00:11'
     have_ended 4
     assert_equal "$(xargs <ran)" 'web-1 web-1 web-2'
 }
@@ -245,7 +245,7 @@ done_before_late_host() {
     done_before_late_host
     redis_restart s1
     assert_equal "$(rcli_at s1 dbsize)" 0
-    it_is '2027-01-05 02:00:11'
+    it_is '2021-01-05 02:00:11'
     have_ended 2
     assert_equal "$(<ran)" web-1
     assert_equal "$(xargs <statuses)" '0 web-1 0 web-2'
@@ -258,9 +258,9 @@ done_before_late_host() {
     redis_freeze health
     crontab_of "$(example jobs.crontab | grep curl |
         sed "s#https://health.example.com#http://127.0.0.1:$(redis_port health)#; s/ -m 10 / -m 1 /") 2>errors"
-    it_is '2027-01-05 02:59:30'
+    it_is '2021-01-05 02:59:30'
     host web-1
-    it_is '2027-01-05 03:00:01'
+    it_is '2021-01-05 03:00:01'
     wait_until 20000 lock --status --within 1h backup
     grep -q 'timed out' errors
 }
@@ -274,9 +274,9 @@ done_before_late_host() {
     chown -R daemon . "$ROOM/bin"
     chmod o+x "$BATS_RUN_TMPDIR" "$ROOM"
     crontab_of '0 2 * * * exec sandbox system-service ./job'
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     CRON_USER=daemon CLOCKSTEP=$ROOM/bin/clockstep.so host web-1
-    it_is '2027-01-05 02:00:01'
+    it_is '2021-01-05 02:00:01'
     wait_for_line mail '^daemon$'
     wait_for_line mail '^redislock: job: the script has reached --max-runtime; stopping'
     wait_until 5000 key_absent lock:job
@@ -302,11 +302,11 @@ requests_are() {
 @test "if a job always fails, each of the waiting hosts runs it once and sends a mail" {
     failing_job
     crontab_of "$(example crontab | grep nightly-report | sed 's/--once 6h/--once 20s/')" # for shorter pauses
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2
     host web-3
-    it_is '2027-01-05 02:00:01'
+    it_is '2021-01-05 02:00:01'
     wait_until 30000 has_lines mails 3
     assert_equal "$(sort ran | xargs)" 'web-1 web-2 web-3'
     assert_equal "$(sort mails | xargs)" 'web-1 web-2 web-3'
@@ -316,15 +316,15 @@ requests_are() {
     local time requests=0
     failing_job
     crontab_of "$(example repeated.crontab | sed 's, -w 10m,,')"
-    it_is '2027-01-05 01:59:30'
+    it_is '2021-01-05 01:59:30'
     host web-1
     host web-2
     host web-3
     for time in 0{2,3,4}:{00,15,30,45}; do
-        it_is "2027-01-05 $time:01"
+        it_is "2021-01-05 $time:01"
         wait_until 10000 requests_are $((requests += 3))
     done
-    it_is "2027-01-05 05:00:00"
+    it_is "2021-01-05 05:00:00"
     wait_until 10000 has_lines mails 12
     assert_equal "$(wc -l <ran) $(wc -l <mails)" '12 12'
 }

@@ -246,7 +246,8 @@ night() {
     local i kind nights=${TICKS:-8} seed=${SEED:-$RANDOM} jobs=0 second=0
     echo "# SEED=$seed" >&3
     RANDOM=$seed
-    NIGHT=$(date -d '2027-01-05 02:00' +%s)
+    it_is '2021-01-04 12:00'
+    NIGHT=$(date -d '2021-01-05 02:00' +%s)
     job_make
     for ((i = 0; i < nights; i++)); do
         night

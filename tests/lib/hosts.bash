@@ -22,6 +22,9 @@ hosts_setup() {
 
 # it_is TIME: sets the clock of Redis to TIME, and those of the hosts to TIME plus their difference. Cron sleeps until
 # the first second of a minute is over, so set 02:00:01 to start the jobs for 02:00.
+#
+# Call it before the first host starts, because cron does not wake up after a step back from the real time. Use dates in
+# the past, so that a test without this call fails at once, and not only when its date has passed.
 it_is() {
     CLOCK_SHIFT=$(($(date -d "$1" +%s) - $(date +%s)))
     _clocks_set
