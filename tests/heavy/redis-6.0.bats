@@ -10,13 +10,14 @@ load ../lib/servers
 
 setup_file() {
     common_setup_file
-    REDIS_SERVER=$("$ROOT/tests/tools/debian-server" bullseye redis-server 2>"$ROOM/install.log") || true
+    REDIS_SERVER=$(LC_ALL=C "$ROOT/tests/tools/debian-server" bullseye redis-server 2>"$ROOM/install.log") || true
     export REDIS_SERVER
 }
 
 setup() {
     local rules
     common_setup
+    ! grep -q 'does not have a Release file' "$FILE_ROOM/install.log" || skip 'optional: the mirror lacks Debian 11'
     [[ -n $REDIS_SERVER ]] || skip_or_fail "cannot install Redis 6.0: $(tail -n 1 "$FILE_ROOM/install.log")"
     redis_start
     read -ra rules <<<"$(sed -n '/^ACL SETUSER/,/^\.Ed/p' "$ROOT/man/redislock-admin.8" |
