@@ -40,8 +40,14 @@ readme() {
     assert_equal "$(<runs)" ran
 }
 
-@test "the trial of the README does not count as the night's run" {
-    run -0 readme trial
+@test "the check in the README's quick start does not run the job" {
+    run -0 readme doctor
+    assert_line_output '^ok +the server is a primary'
+    [[ ! -e runs ]]
+}
+
+@test "a run without --once does not count as the night's run" {
+    run -0 readme first
     PATH=/usr/bin:/bin run -0 readme crontab
     assert_no_output
     run -0 readme crontab
