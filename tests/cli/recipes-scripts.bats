@@ -267,6 +267,35 @@ line_of() {
     assert_equal "$(wc -l <ran.backup.sh)" 3
 }
 
+@test "two jobs with a common inner lock run one after the other, and each only once on two hosts" {
+    line_of inner-lock 1
+    line_of inner-lock 2
+    touch wait.daily.sh
+    spawn one ./inner-lock.1
+    wait_until 10000 ran daily.sh 1
+    spawn two ./inner-lock.1
+    spawn three ./inner-lock.2
+    spawn four ./inner-lock.2
+    local name host
+    for name in daily weekly storage; do
+        wait_until 10000 queue_length_is "$name" 1
+    done
+    [[ ! -e ran.weekly.sh ]]
+    rm wait.daily.sh
+    for host in one two three four; do
+        reap_quiet "$host"
+    done
+    assert_equal "$(wc -l <ran.daily.sh) $(wc -l <ran.weekly.sh)" '1 1'
+}
+
+@test "the wait for the inner lock counts for --max-runtime" {
+    at_home
+    hold other storage
+    run -124 sh -c "$(example inner-lock | sed 's/--once/--max-runtime 1s &/; q')"
+    [[ ! -e ran.daily.sh ]]
+    let_go_quiet other
+}
+
 # --- Containers ---
 
 # container VAR: starts the entry point as process 1 of a container.

@@ -4,7 +4,7 @@
 # the file wait.NAME exists.
 programs_make() {
     local program
-    for program in report send-mail import collect publish build deploy backup maintenance; do
+    for program in report send-mail import collect publish build deploy backup maintenance daily weekly; do
         printf '%s\n' '#!/bin/sh' 'echo "$*" >>"ran.${0##*/}"' \
             'redislock --json --list 2>/dev/null >>"locks.${0##*/}"' \
             'until [ ! -e "wait.${0##*/}" ]; do sleep 0.05; done' >"$HOME_DIR/$program.sh"
