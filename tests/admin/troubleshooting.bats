@@ -9,6 +9,7 @@ load ../lib/one_server
 load ../lib/locks
 load ../lib/queue
 load ../lib/page
+load ../lib/recipes
 load ../lib/servers
 
 setup() {
@@ -133,6 +134,24 @@ lists_programs() {
     assert_equal "$(wc -l <runs)" 2
 }
 
+@test "the job must run again now: with --attempts 1, a failed run cancels the next one until a second --reset" {
+    local scheduled=(redislock --once 6h -w 4h --attempts 1 nightly-report -- echo ran)
+    answer run-again
+    sed -i 's/--once/--attempts 1 &/' commands
+    script_for report.sh false
+    run -1 sh commands
+    run -75 "${scheduled[@]}"
+    run redislock --status nightly-report
+    assert_line_output 'the job had no attempt left'
+    refute_line_in "$output" 'done until'
+    refute_line_in "$(<text)" 'done until'
+    grep -qF '`--reset` again' text
+    redislock --reset nightly-report
+    rcli del lock:nightly-report # instead of waiting for a minute
+    run -0 "${scheduled[@]}"
+    assert_output ran
+}
+
 @test "the job must stop everywhere: it ends, no waiter starts, and --done cancels them" {
     answer stop-everywhere
     hold one --once 6h -t "$(lease 3000)" nightly-report
@@ -180,4 +199,18 @@ lists_programs() {
     wait_for_line "$ROOM/two.err" .
     assert_equal "$(cat "/proc/$one"/task/*/children | wc -w) $(cat "/proc/$two"/task/*/children | wc -w)" '1 0'
     crash "$one" "$two"
+}
+
+@test "with the line for a long outage, the job does not overlap with itself" {
+    programs_make
+    PAGE=docs/troubleshooting.md inline_example 'flock ' | sed "s#/run/lock#$ROOM#" >line
+    here line
+    touch wait.report.sh
+    spawn one sh line
+    wait_until 10000 ran report.sh 1
+    run -1 timeout 10 sh line
+    rm wait.report.sh
+    reap_quiet one
+    sh line
+    assert_equal "$(wc -l <ran.report.sh)" 2
 }
