@@ -51,12 +51,15 @@ class Driver:
         except TimeoutError:
             raise Difference("the operation does not end, or a holder does not listen") from None
         waiters = self.model.waiters
+        was_deleted = any(holder.is_missing and holder.mode == "exclusive" for holder in self.model.holders)
         step.apply(self.model)
         # Waiters that leave the queue together do this one after the other. PATIENCE_S covers the first one.
         followers = sum(not run.is_waiting for run in waiters[1:]) * any(run.has_lost for run in self.model.jobs)
         self._deadline = time.monotonic() + PATIENCE_S + followers * LISTENER_S
         await self._until(self._compare_runs)
         if self.model.is_steady and not self.model.has_missing_key:
+            if was_deleted:
+                await self._until(self._compare_restored_key)
             for report in self._choose_reports():
                 await self._until(lambda: self._compare_report(report))
             await self._until(self._compare_runs)
@@ -88,6 +91,10 @@ class Driver:
 
     async def _compare_report(self, report: Callable[[], Awaitable[Pair]]) -> str | None:
         return difference(*await report(), report.__name__)
+
+    async def _compare_restored_key(self) -> str | None:
+        """One server of a quorum can get the key back later. If the job ends before that, this server counts a loss."""
+        return None if await self.world.has_key_everywhere() else "the key is not restored on every server"
 
     async def _compare_runs(self) -> str | None:
         """Raises a difference that is final, and returns one that may still disappear."""
