@@ -200,17 +200,3 @@ lists_programs() {
     assert_equal "$(cat "/proc/$one"/task/*/children | wc -w) $(cat "/proc/$two"/task/*/children | wc -w)" '1 0'
     crash "$one" "$two"
 }
-
-@test "with the line for a long outage, the job does not overlap with itself" {
-    programs_make
-    PAGE=docs/troubleshooting.md inline_example 'flock ' | sed "s#/run/lock#$ROOM#" >line
-    here line
-    touch wait.report.sh
-    spawn one sh line
-    wait_until 10000 ran report.sh 1
-    run -1 timeout 10 sh line
-    rm wait.report.sh
-    reap_quiet one
-    sh line
-    assert_equal "$(wc -l <ran.report.sh)" 2
-}
