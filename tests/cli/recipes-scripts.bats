@@ -296,6 +296,24 @@ line_of() {
     let_go_quiet other
 }
 
+@test "--max-runtime on the inner run leaves out the wait, and still stops a script that hangs" {
+    at_home
+    example inner-lock | sed 's/-w inf/--max-runtime 2s &/; q' >line
+    hold other storage
+    spawn one sh line
+    wait_until 10000 queue_length_is storage 1
+    run -75 lock -w 3s daily -- true # outlasts the limit
+    let_go_quiet other
+    reap_quiet one
+    assert_equal "$(wc -l <ran.daily.sh)" 1
+    lock --reset daily
+    touch wait.daily.sh
+    spawn two sh line
+    reap two
+    assert_status 124
+    assert_equal "$(wc -l <ran.daily.sh)" 2
+}
+
 # --- Containers ---
 
 # container VAR: starts the entry point as process 1 of a container.

@@ -183,6 +183,17 @@ holder_pid() {
     [[ ! -e $HOME_DIR/ran ]]
 }
 
+@test "a second ExecStart= with the same lock name is skipped silently, and one without redislock always runs" {
+    printf '%s\n' '#!/bin/sh' 'echo "$1" >>ran' >"$HOME_DIR/report.sh"
+    change '^ExecStart=.*' "& first\n& second\nExecStart=$HOME_DIR/report.sh unlocked"
+    sd start nightly-report.service
+    assert_equal "$(xargs <"$HOME_DIR/ran")" 'first unlocked'
+    sd start nightly-report.service # as on the next host
+    assert_equal "$(xargs <"$HOME_DIR/ran")" 'first unlocked unlocked'
+    assert_equal "$(<"$ROOM/journal")" ''
+    run -0 lock --status --within 1h nightly-report
+}
+
 @test "a server that does not answer is a failure of the service" {
     change '^KillMode=.*' '&\nEnvironment=REDISLOCK_URL=unix:///nowhere REDISLOCK_CONNECT_TIMEOUT=50ms'
     run sd start nightly-report.service
