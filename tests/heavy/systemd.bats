@@ -183,7 +183,7 @@ holder_pid() {
     [[ ! -e $HOME_DIR/ran ]]
 }
 
-@test "a second ExecStart= with the same lock name is skipped silently, and one without redislock always runs" {
+@test "a second ExecStart= with the same lock name is skipped silently, and one without redislock runs again" {
     printf '%s\n' '#!/bin/sh' 'echo "$1" >>ran' >"$HOME_DIR/report.sh"
     change '^ExecStart=.*' "& first\n& second\nExecStart=$HOME_DIR/report.sh unlocked"
     sd start nightly-report.service
