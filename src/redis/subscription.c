@@ -12,23 +12,27 @@
 /* One may be lost to an outage. Two show a proxy that ignores pub/sub or closes the connection. */
 #define CONNECTIONS_LOST_MAX 2
 
-/* Returns FAILURE_DENIED if the server has another reply than `confirmation`. */
-static enum failure send_command(struct client *client, struct client_command command,
-                                 const char *confirmation, const struct deadline *deadline)
+/*
+ * Without a subscription, Valkey 8.0.0 and 8.0.1 reply NOSUB (valkey#759). They check the permission
+ * before that.
+ */
+static bool allows_unsubscribe(const struct reply *reply)
 {
-    const struct reply *reply;
-    enum failure failure = client_call(client, &command, 1, &reply, deadline);
-    return failure == NO_FAILURE && !reply_is_push(reply, confirmation) ? FAILURE_DENIED : failure;
+    return reply_is_push(reply, "unsubscribe") ||
+           (reply->kind == REPLY_ERROR && text_after(reply->bytes, "NOSUB ") != NULL);
 }
 
 /* UNSUBSCRIBE comes first: without the permission for it, a subscriber cannot send a renewal. */
-static enum failure subscribe(struct client *client, const char *channel,
-                              const struct deadline *deadline)
+static bool subscribe(struct client *client, const char *channel, const struct deadline *deadline)
 {
     const struct client_command leave = CLIENT_COMMAND("UNSUBSCRIBE");
     const struct client_command join = CLIENT_COMMAND("SUBSCRIBE", channel);
-    enum failure failure = send_command(client, leave, "unsubscribe", deadline);
-    return failure == NO_FAILURE ? send_command(client, join, "subscribe", deadline) : failure;
+    const struct reply *reply;
+    if (client_call(client, &leave, 1, &reply, deadline) != NO_FAILURE ||
+        !allows_unsubscribe(reply))
+        return false;
+    return client_call(client, &join, 1, &reply, deadline) == NO_FAILURE &&
+           reply_is_push(reply, "subscribe");
 }
 
 static bool is_flooded(const struct client *client)
@@ -49,7 +53,7 @@ bool subscription_try(struct subscription *subscription, struct primary *primary
                       const char *channel, const struct deadline *deadline)
 {
     struct client *client = &primary->client;
-    if (client_is_connected(client) && subscribe(client, channel, deadline) == NO_FAILURE) {
+    if (client_is_connected(client) && subscribe(client, channel, deadline)) {
         client_keep_subscribed(client, channel);
         subscription->connections_lost = 0;
         subscription->delay_ms = 0;
