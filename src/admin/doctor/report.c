@@ -36,7 +36,8 @@ static const char *const advice_table[FAILURE_COUNT] = {
     [FAILURE_CLIENT_CERTIFICATE] = "check whether the server requires a client certificate "
                                    "(--cert, --key); its log contains the reason",
     [FAILURE_TLS_BROKEN] = "check whether the server requires a client certificate (--cert, "
-                           "--key); its log contains the reason",
+                           "--key), or has too many connections (maxclients); its log may "
+                           "show more",
     [FAILURE_NO_TLS_MODULE] =
         "install redislock-tls.so of the same version in the directory of the program",
 
