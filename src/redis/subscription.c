@@ -13,8 +13,8 @@
 #define CONNECTIONS_LOST_MAX 2
 
 /*
- * Without a subscription, Valkey 8.0.0 and 8.0.1 reply NOSUB (valkey#759). They check the permission
- * before that.
+ * Valkey 8.0.0 and 8.0.1 reply NOSUB if the connection is not subscribed (valkey#759). They check
+ * the ACL first, so this error also shows that the user may unsubscribe.
  */
 static bool allows_unsubscribe(const struct reply *reply)
 {

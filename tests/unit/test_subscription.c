@@ -1,4 +1,4 @@
-/* Which replies to its first UNSUBSCRIBE and SUBSCRIBE let a holder listen. */
+/* A holder listens only if the server allows both UNSUBSCRIBE and SUBSCRIBE. */
 #include <sys/socket.h>
 #include <unistd.h>
 
