@@ -110,6 +110,28 @@ restarted() {
     in_shells restarted
 }
 
+@test "when the script that runs itself has returned, its lock is free, even if the release is slow" {
+    script restart
+    proxy_start
+    echo '"$REDISLOCK_TOOLS/proxy" --do "$PROXY_CONTROL" delay 300 c2s' >>publish.sh
+    REDISLOCK_URL=$PROXY_URL ./script # not with `run`, which could also wait for a background process
+    assert_no_key lock:export
+    grep -q '"name":"export","held":true' locks.publish.sh
+}
+
+@test "with sh -e in its call, the script that runs itself stops at a failed step, and returns its status" {
+    script restart
+    echo 'exit 3' >>build.sh
+    # The steps of the example have `|| exit`, so add one that depends on -e.
+    sed -i -e '1s/$/ -e/' -e '/collect\.sh/i ./build.sh' script
+    run -0 ./script # the first line alone has no effect
+    rm ran.collect.sh
+
+    sed -i 's/-- sh /-- sh -e /' script
+    run -3 ./script
+    [[ ! -e ran.collect.sh ]]
+}
+
 deployed() {
     : >wait.deploy.sh
     spawn one "$1"
@@ -192,6 +214,21 @@ ends_helper() {
     run -0 sh script
     assert_equal "$(wc -l <ran.critical.sh) $(wc -l <ran.publish.sh)" '1 2'
     let_go holder
+}
+
+@test "the status after the subshell shows both a refusal and a failed step" {
+    script attach-subshell
+    echo 'echo $?' >>script
+    echo 'exit 3' >>collect.sh
+    ln collect.sh critical.sh
+    hold holder export
+    run -0 --separate-stderr sh script
+    assert_equal "$output" 75
+    let_go_quiet holder
+
+    run -0 --separate-stderr sh script
+    assert_equal "$output" 3
+    released export
 }
 
 @test "with --attach=PID, the script keeps its lock after timeout has ended" {
