@@ -113,6 +113,7 @@ restarted() {
 @test "when the script that runs itself has returned, its lock is free, even if the release is slow" {
     script restart
     proxy_start
+    # The last step starts the delay, so that the earlier requests stay fast.
     echo '"$REDISLOCK_TOOLS/proxy" --do "$PROXY_CONTROL" delay 300 c2s' >>publish.sh
     REDISLOCK_URL=$PROXY_URL ./script # not with `run`, which could also wait for a background process
     assert_no_key lock:export
@@ -124,7 +125,7 @@ restarted() {
     echo 'exit 3' >>build.sh
     # The steps of the example have `|| exit`, so add one that depends on -e.
     sed -i -e '1s/$/ -e/' -e '/collect\.sh/i ./build.sh' script
-    run -0 ./script # the first line alone has no effect
+    run -0 ./script # the call ignores the -e of the #! line
     rm ran.collect.sh
 
     sed -i 's/-- sh /-- sh -e /' script
