@@ -81,15 +81,15 @@ load ../lib/listeners
 
 @test "new shared runs do not overtake a waiting exclusive one" {
     local a writer b c stream
-    hold a -s job
-    queue_up writer -x job
+    hold a -s crowded
+    queue_up writer -x crowded
     # They arrive without a pause, so that the lock would never be free.
     spawn stream bash -c 'for i in $(seq 20); do
-            "$REDISLOCK_BIN" -u "unix://$SOCK" -s -n job -- true
+            "$REDISLOCK_BIN" -u "unix://$SOCK" -s -n crowded -- true
             echo $? >>"$ROOM/statuses"
         done'
-    STAY=300 queue_up b -s job
-    queue_up c -s job
+    STAY=300 queue_up b -s crowded
+    queue_up c -s crowded
     reap stream
     assert_equal "$(sort -u "$ROOM/statuses")" 75
     let_go a

@@ -39,7 +39,7 @@ add_server() {
     servers_start 1
     urls_of 2
     add_server "$(held_by other)"
-    run -75 --separate-stderr quorum --connect-timeout 750ms job -- true
+    run -75 --separate-stderr quorum --connect-timeout 750ms cut -- true
     assert_one_line 'held by another program'
 }
 

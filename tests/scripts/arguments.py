@@ -20,9 +20,9 @@ restore = partial(call, "restore", time=CLOCK, value=value(), ttl=MINUTE, fence=
                   first_age=UNUSED, slots=1, is_late="")
 CONSTANTS = {"status, list_max"}  # no command line changes them
 
-HOLDERS = "lock:{lock:job}:holders"
+HOLDERS = "table:{table:job}:holders"
 OTHER, PAUSE = of_other_host("held", 5 * MINUTE), of_other_host("residue", HOUR, fence=0)
-HELD = [f"SET lock:job {OTHER} PX {5 * MINUTE}", f"HSET {RECORD} current {OTHER} last_start 1234"]
+HELD = [f"SET table:job {OTHER} PX {5 * MINUTE}", f"HSET {RECORD} current {OTHER} last_start 1234"]
 PAUSED = [f"ZADD {HOLDERS} {FENCE} {PAUSE}", f"HSET {RECORD} pauses 0123456789abcdef"]
 TRIED_TWICE = [f"HSET {RECORD} attempts 2:AN_HOUR_AGO"]
 ONCE = dict(window=6 * HOUR)
@@ -55,7 +55,7 @@ row("a slot holder restores the number of slots", "-S 4 job COMMAND",
 
 row("a failed attempt keeps the lock for at most a minute", "--once 6h --attempts 5 -t 2m job COMMAND",
     acquire(entry=entry(ttl=2 * MINUTE), ttl=2 * MINUTE, **ONCE, attempts_max=5),
-    JOB_STARTS, redis("DEL lock:job"), RECONNECT,
+    JOB_STARTS, redis("DEL table:job"), RECONNECT,
     restore(value=value(ttl=2 * MINUTE), ttl=2 * MINUTE, **THIRD_ATTEMPT), job_ends(7),
     release(value=value(ttl=2 * MINUTE), outcome="failed", status=7, min_hold=MINUTE,
             residue=value("residue", 2 * MINUTE), **THIRD_ATTEMPT),
@@ -114,14 +114,14 @@ row("a success after the lease is verified", "--once 6h --attempts 5 -w 4h -t 4s
     given=TRIED_TWICE, others=[UP, DOWN])
 
 row("--once and --attempts do not keep a running job from a server", "--once 6h --attempts 5 job COMMAND",
-    acquire(purpose="vote", **ONCE, attempts_max=5), JOB_STARTS, redis("DEL lock:job"),
-    acquire(**REJOIN), confirm(**FIRST_ATTEMPT), redis("DEL lock:job"), RECONNECT,
+    acquire(purpose="vote", **ONCE, attempts_max=5), JOB_STARTS, redis("DEL table:job"),
+    acquire(**REJOIN), confirm(**FIRST_ATTEMPT), redis("DEL table:job"), RECONNECT,
     restore(value=value(fence=FENCE + 11), fence=FENCE + 11, **FIRST_ATTEMPT),
-    given=["SET lock:job of-another-program"], others=[UP, UP])
+    given=["SET table:job of-another-program"], others=[UP, UP])
 
 row("a holder returns to a server on which its key has expired and another run has voted", "-t 4s -k 100ms job COMMAND",
     acquire(**SHORT, purpose="vote"), confirm(vote=SHORT_VOTE, value=SHORT_VALUE, ttl=4 * SECOND),
-    JOB_STARTS, outage(4), redis("DEL lock:job"), redis(f"HINCRBY {RECORD} fence 1"), acquire(**SHORT, **REJOIN),
+    JOB_STARTS, outage(4), redis("DEL table:job"), redis(f"HINCRBY {RECORD} fence 1"), acquire(**SHORT, **REJOIN),
     others=[UP, UP])
 
 # --- Scripts ------------------------------------------------------------------------------------------
@@ -139,7 +139,7 @@ row("--release records a run only if the lock is held", f"--release job {OTHER}"
 row("--check asks for a token", f"--check job {OTHER}", call("check", time=CLOCK, wanted_value=OTHER, wanted_fence=0))
 
 row("--check in a job asks for its fencing token",
-    "REDISLOCK_NAME=job REDISLOCK_LOCK_KEY=lock:job REDISLOCK_FENCE=77 --check",
+    "REDISLOCK_NAME=job REDISLOCK_LOCK_KEY=table:job REDISLOCK_FENCE=77 --check",
     call("check", time=CLOCK, wanted_value="", wanted_fence=77))
 
 # --- Administrators -----------------------------------------------------------------------------------

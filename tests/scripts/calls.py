@@ -9,7 +9,7 @@ from typing import Any
 from stored import DAY, MINUTE
 
 HOST = socket.gethostname()
-RECORD = "lock:{lock:job}:state"
+RECORD = "table:{table:job}:state"
 # Each row begins with these numbers in the record. They are ahead of the clock, so the next ones are known.
 FENCE, TICKET = 4_000_000_000_000, 5_000_000_000_000_000
 
