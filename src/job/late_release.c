@@ -62,7 +62,7 @@ static pid_t find_any(const struct search *search, pid_t first, pid_t end)
     return found.l_start >= start ? (pid_t)(found.l_start - search->range) : end;
 }
 
-/* Does the same, but returns the lowest PID, unless the time is over. */
+/* Does the same, but searches below each result until it has the lowest, or the time is over. */
 static pid_t find_lowest(const struct search *search, pid_t first, pid_t end)
 {
     pid_t found = find_any(search, first, end);

@@ -1,4 +1,5 @@
 /* sandbox: executes a command under a seccomp filter, which all of its descendants inherit. */
+#include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 static const char help[] =
     "usage: sandbox RULE COMMAND [ARG]...\n"
     "  no-subreaper     prctl(PR_SET_CHILD_SUBREAPER) fails, as with qemu-user\n"
+    "  no-record-locks  fcntl(2) can neither set nor find a record lock\n"
     "  system-service   pidfd_getfd(2) kills the process, as with systemd's filter of this name\n"
     "  docker           namespaces and pidfd_getfd(2) are refused, as by Docker; needs root\n"
     "  harmless         every call is allowed\n";
@@ -20,7 +22,14 @@ static const char help[] =
 #define CALL                offsetof(struct seccomp_data, nr)
 #define LOW_HALF            (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? 4 : 0)
 #define FIRST_ARGUMENT      (offsetof(struct seccomp_data, args) + LOW_HALF)
+#define SECOND_ARGUMENT     (FIRST_ARGUMENT + sizeof(uint64_t))
 #define PROGRAM(steps)      ((struct sock_fprog){sizeof(steps) / sizeof((steps)[0]), steps})
+
+#ifdef __NR_fcntl64
+#define FCNTL __NR_fcntl64
+#else
+#define FCNTL __NR_fcntl
+#endif
 
 static struct sock_fprog filter_of(const char *rule)
 {
@@ -30,6 +39,16 @@ static struct sock_fprog filter_of(const char *rule)
         LOAD(FIRST_ARGUMENT),
         UNLESS(PR_SET_CHILD_SUBREAPER, 1),
         RETURN(SECCOMP_RET_ERRNO | EINVAL),
+        RETURN(SECCOMP_RET_ALLOW),
+    };
+    static struct sock_filter no_record_locks[] = {
+        LOAD(CALL),
+        UNLESS(FCNTL, 5),
+        LOAD(SECOND_ARGUMENT),
+        UNLESS(F_SETLK, 1),
+        RETURN(SECCOMP_RET_ERRNO | ENOLCK),
+        UNLESS(F_GETLK, 1),
+        RETURN(SECCOMP_RET_ERRNO | ENOLCK),
         RETURN(SECCOMP_RET_ALLOW),
     };
     static struct sock_filter system_service[] = {
@@ -52,6 +71,8 @@ static struct sock_fprog filter_of(const char *rule)
     static struct sock_filter harmless[] = {RETURN(SECCOMP_RET_ALLOW)};
     if (strcmp(rule, "no-subreaper") == 0)
         return PROGRAM(no_subreaper);
+    if (strcmp(rule, "no-record-locks") == 0)
+        return PROGRAM(no_record_locks);
     if (strcmp(rule, "system-service") == 0)
         return PROGRAM(system_service);
     if (strcmp(rule, "docker") == 0)
