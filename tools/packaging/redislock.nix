@@ -3,7 +3,7 @@
 
 stdenv.mkDerivation {
   pname = "redislock";
-  version = "1.0.18";
+  version = "1.0.19";
   src = lib.cleanSource ../..;
 
   nativeBuildInputs = [ pkg-config ];

@@ -1,6 +1,6 @@
 # For Fedora and its relatives:  rpmbuild -ba redislock.spec  with redislock-VERSION.tar.gz in ~/rpmbuild/SOURCES
 Name:           redislock
-Version:        1.0.18
+Version:        1.0.19
 Release:        1%{?dist}
 Summary:        Run a command while it holds a lock in Redis
 License:        ISC
@@ -47,6 +47,9 @@ chmod 755 %{buildroot}%{_libdir}/redislock/redislock-tls.so
 %{_datadir}/zsh/site-functions/_redislock
 
 %changelog
+* Fri Jan 01 2027 The redislock authors <redislock@redislock.invalid> - 1.0.19-1
+- CHANGELOG.md lists the changes.
+
 * Fri Jan 01 2027 The redislock authors <redislock@redislock.invalid> - 1.0.18-1
 - CHANGELOG.md lists the changes.
 
