@@ -262,8 +262,7 @@ as_other_user() {
 @test "a signal ends the wait without a second request, even if the lock is free by then" {
     ended_script
     begin_wait "$NAME" -- echo ran
-    thaw_releases
-    wait_until 10000 background_processes_are 0
+    lose_lock
     rcli config resetstat >/dev/null
     kill -TERM "$next"
     end_wait
@@ -344,9 +343,15 @@ as_other_user() {
     refute_line_stderr "$WAITS"
 }
 
+# The kernel removes a record lock when the last thread has ended.
+threads_are_gone() {
+    ! grep -qs '^Threads:.[2-9]' "/proc/$1/status"
+}
+
 @test "a run does not wait for a background process that was killed" {
     ended_script
     process_end "${FROZEN[0]}" KILL
+    wait_until 10000 threads_are_gone "${FROZEN[0]}"
     assert_without_wait 75 1
 }
 
