@@ -4,8 +4,8 @@
  * script's PID. A run asks the kernel for the locks in the range of its key, and checks whether
  * their scripts have ended.
  *
- * Every user can open this file, and exactly those processes share it that see the same PIDs. The
- * kernel keeps the lock of a frozen process, and removes that of a dead one.
+ * Every user can open this file. Each PID namespace has its own, so the processes that share it see
+ * the same PIDs. The kernel keeps the lock of a frozen process, and removes that of a dead one.
  */
 #include "job/late_release.h"
 
@@ -73,7 +73,7 @@ static pid_t find_lowest(const struct search *search, pid_t first, pid_t end)
     return found;
 }
 
-/* kill(2) succeeds for a zombie, and /proc may hide a running process, so both are needed. */
+/* Only /proc shows a zombie. Only kill(2) distinguishes a missing process from a hidden one. */
 static bool has_ended(pid_t script)
 {
     struct process process;

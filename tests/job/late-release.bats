@@ -365,7 +365,7 @@ threads_are_gone() {
     refute_line_in "$output" 'pid:\['
 }
 
-# Asserts that neither --attach nor a run behind VIA prints more than usual, and that neither takes part in the wait.
+# Asserts that behind VIA, --attach does not announce its script, and a run does not wait. Neither prints an extra message.
 assert_works_without_announcements() {
     spawn script sleep 600
     run -0 "${VIA[@]}" "$REDISLOCK_BIN" --attach="$script" "$NAME"
